@@ -151,6 +151,7 @@ export class SqliteBackupWriter {
   #begin(): void {
     const database = new Database(this.#partPath, { create: false, readwrite: true, strict: true });
     this.#database = database;
+    database.run(lockPatience);
     database.run(`PRAGMA page_size=${pageBytes}`);
     database.run(`PRAGMA cache_size=-${cacheKib}`);
     // Keep the journal in memory. A journal on disk would stay behind after a crash. In memory it takes no space,
@@ -159,7 +160,6 @@ export class SqliteBackupWriter {
     database.run("PRAGMA synchronous=OFF");
     // Keep the lock after the commit, until the file has its final name.
     database.run("PRAGMA locking_mode=EXCLUSIVE");
-    database.run(lockPatience);
     database.run("BEGIN EXCLUSIVE");
     if (!this.#isPartHere) throw inUse(this.#partPath);
     this.#isLocked = true;
@@ -350,6 +350,10 @@ function makePart(path: string): number | undefined {
 /**
  * Removes a FILE.part that an interrupted backup left. Throws EXISTS when the file is not an unfinished backup, and
  * LOCKED when another process writes it.
+ *
+ * Only the process that has locked the file removes it. Otherwise two processes could both find the file unlocked, and
+ * the slower one would remove the new FILE.part of the faster one. SQLite cannot lock a file whose content is not a
+ * database. Such a file is emptied. It stays, and the next attempt removes it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -359,10 +363,11 @@ function removeLeftPart(path: string, status: fs.Stats): void {
   try {
     if (!isPart(descriptor)) throw isNoPart(path);
     database = new Database(path, { readwrite: true, create: false });
-    database.run(lockPatience);
-    if (!isLockedBy(database)) throw inUse(path);
+    const lock = tryToLock(database);
+    if (lock === "taken") throw inUse(path);
+    if (lock === "damaged") fs.ftruncateSync(descriptor);
     // Another process may have replaced the file with its own one. That file must stay.
-    if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
+    else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
     // If another process has removed the file meanwhile, ignore the errors of SQLite and of the disk. Throw all others.
     if (isAt(path, descriptor) || error instanceof KvraftError) throw error;
@@ -374,31 +379,40 @@ function removeLeftPart(path: string, status: fs.Stats): void {
 
 function openIfThere(path: string): number | undefined {
   try {
-    return fs.openSync(path, "r");
+    return fs.openSync(path, "r+");
   } catch (error) {
     if (codeOf(error) === "ENOENT") return undefined;
     throw error;
   }
 }
 
-/** Locks the file with a transaction. Returns false when another process holds the lock. */
-function isLockedBy(database: Database): boolean {
+/**
+ * Locks the file with a transaction. Returns "taken" when another process holds the lock, and "damaged" when the file
+ * is not a database: its writer was interrupted before the file was complete.
+ */
+function tryToLock(database: Database): "locked" | "taken" | "damaged" {
   try {
+    database.run(lockPatience);
     // Keep the journal in memory. Another process that starts at the same moment would find a journal on disk, and
     // throw EXISTS.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("BEGIN EXCLUSIVE");
-    return true;
+    return "locked";
   } catch (error) {
-    if (!(error instanceof SQLiteError)) throw error;
-    // Any other error means that the file is not a database yet: its writer was interrupted at the very beginning. So
-    // no process holds the lock.
-    return !isBusy(error);
+    if (isBusy(error)) return "taken";
+    if (isDamage(error)) return "damaged";
+    throw error;
   }
 }
 
 function isBusy(error: unknown): boolean {
   return error instanceof SQLiteError && (error.errno & 0xff) === sqliteBusy;
+}
+
+/** Returns whether SQLite has found that a file is damaged, or is not a database. */
+function isDamage(error: unknown): boolean {
+  if (!(error instanceof SQLiteError)) return false;
+  return damageCodes.includes(error.errno & 0xff) || error.errno === sqliteShortRead;
 }
 
 /** Returns whether the path still leads to the open file. Another process may have removed or replaced it. */
@@ -480,14 +494,13 @@ function failure(action: "read" | "write", path: string, error: unknown): unknow
   if (error instanceof KvraftError) return error;
   const cause = { cause: error };
   if (error instanceof SQLiteError) {
-    const primary = error.errno & 0xff;
-    if (action === "read" && (damageCodes.includes(primary) || error.errno === sqliteShortRead))
+    if (action === "read" && isDamage(error))
       return new KvraftError(
         "CORRUPTION",
         `Cannot read the backup "${path}": it is damaged, or not a backup (${error.message}); use another one`,
         cause,
       );
-    const code: ErrorCode = primary === sqliteFull ? "NO_SPACE" : "IO_ERROR";
+    const code: ErrorCode = (error.errno & 0xff) === sqliteFull ? "NO_SPACE" : "IO_ERROR";
     const advice = code === "NO_SPACE" ? "free space on that disk" : "check the disk and the path";
     return new KvraftError(
       code,

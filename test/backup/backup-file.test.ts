@@ -185,6 +185,11 @@ test("a file that only has the name of an unfinished backup is never removed", (
 test("of several that begin at the same moment exactly one writes the backup, and the others say why not", async () => {
   const folder = temporaryFolder();
   const [program, rounds] = [join(import.meta.dir, "write-at-once.ts"), 150];
+  // An interrupted backup has left a damaged file for every second round.
+  writeBackup(join(folder, "whole"), users);
+  const damaged = readFileSync(join(folder, "whole")).fill(7, 100);
+  rmSync(join(folder, "whole"));
+  for (let round = 0; round < rounds; round += 2) writeFileSync(join(folder, `${round}.part`), damaged);
   const command = [process.execPath, program, folder, String(Date.now() + 500), String(rounds)];
   const told = await Promise.all(
     [1, 2, 3].map(async () => JSON.parse(await Bun.spawn(command).stdout.text()) as string[]),
@@ -194,7 +199,7 @@ test("of several that begin at the same moment exactly one writes the backup, an
     expect([round, others.length]).toEqual([round, 2]);
     for (const other of others) expect(["EXISTS", "LOCKED"]).toContain(other);
   }
-  expect(readdirSync(folder)).toHaveLength(rounds);
+  expect(readdirSync(folder).filter((name) => name.includes("."))).toEqual([]);
 });
 
 test("a journal that somebody has beside the name of a part is not SQLite's to remove", () => {

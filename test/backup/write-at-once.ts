@@ -13,7 +13,8 @@ for (let round = 0; round < Number(rounds); round++) {
     told.push("saved");
   } catch (error) {
     writer?.abandon();
-    told.push((error as { code: string }).code);
+    const { code, message } = error as { code?: string; message: string };
+    told.push(code === "EXISTS" || code === "LOCKED" ? code : message);
   }
 }
 process.stdout.write(JSON.stringify(told));
