@@ -1,0 +1,95 @@
+/** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
+import { nanoid } from "nanoid";
+import { defaultTimeoutMs } from "../config/config.ts";
+import type { Address } from "../lib/address.ts";
+import type { ByteReader } from "../lib/codec.ts";
+import type { ClientEnd } from "../rpc/client-end.ts";
+import { ExpectedCluster } from "../rpc/expected-cluster.ts";
+import { noId } from "../rpc/hello.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
+import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
+import type { Change, SendChange } from "./change.ts";
+import { clientEndsOf, realClientEnv } from "./client-ends.ts";
+import { attemptTimeoutMs } from "./client-limits.ts";
+import type { ClientEnv, KVClientOptions } from "./client-options.ts";
+import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
+import { KVError } from "./kv-error.ts";
+import { LeaderCalls } from "./leader-calls.ts";
+import { LeaderSearch } from "./leader-search.ts";
+import { ReadWindow } from "./read-window.ts";
+import { WriteQueue } from "./write-queue.ts";
+
+export class ClientCore {
+  readonly env: ClientEnv;
+  /** The time limit of a call that names none. */
+  readonly timeoutMs: number;
+  readonly cluster: ExpectedCluster;
+  readonly search: LeaderSearch;
+  readonly calls: LeaderCalls;
+  readonly reads: ReadWindow;
+  /** Returns a text that no other call of any client returns. */
+  readonly newName: () => string;
+  /** Sends a change that was checked already. */
+  readonly send: SendChange = (name, change, read, options) => this.write(name, () => change, read, options);
+  readonly #writes: WriteQueue;
+  #isClosed = false;
+
+  constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
+    checkEnds(ends);
+    this.env = options.env ?? realClientEnv();
+    this.timeoutMs = checkTimeout(options.timeoutMs ?? defaultTimeoutMs);
+    const attemptMs = Math.min(attemptTimeoutMs, this.timeoutMs);
+    this.cluster = new ExpectedCluster(
+      checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,
+    );
+    for (const end of ends) end.expectCluster(this.cluster);
+    this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address));
+    const { clock, newName = nanoid } = this.env;
+    this.newName = () => newName();
+    this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
+    this.reads = new ReadWindow(clock, this.calls);
+    this.#writes = new WriteQueue({ clock, search: this.search, newName: this.newName });
+  }
+
+  write<T>(
+    name: string,
+    /** Returns the change. Throws TypeError when an argument is not valid. Then the call rejects with this error. */
+    changeOf: () => Change,
+    read: (payload: ByteReader, head: AnswerHead) => T,
+    options: CallOptions,
+  ): Promise<T> {
+    return abortable(options.signal, name, (resolve, reject) => {
+      const timeoutMs = timeoutOf(options, this.timeoutMs);
+      const asked = { name, change: changeOf(), timeoutMs, read, reject };
+      const write = this.#writes.write({ ...asked, resolve: resolve as (result: unknown) => void });
+      return () => this.#writes.abort(write);
+    });
+  }
+
+  /**
+   * Returns a new connection (ClientEnd) for this address. If the client is closed, the connection is closed at once.
+   */
+  endOf(address: Address): ClientEnd {
+    const end = clientEndsOf([address], this.env)[0]!;
+    end.expectCluster(this.cluster);
+    if (this.#isClosed) void end.close();
+    return end;
+  }
+
+  checkOpen(what: string): void {
+    if (this.#isClosed) throw new KVError("not-done", "Closed", `Cannot ${what}: the client is closed`);
+  }
+
+  /** Rejects all calls at once, and resolves when the connections to the servers are closed. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.reads.close();
+    this.calls.close();
+    this.#writes.close();
+    await Promise.all(this.search.ends.map((end) => end.close()));
+  }
+}
+
+function isBound({ wantedClusterId }: ClientEnd): boolean {
+  return wantedClusterId !== noId;
+}

@@ -1,0 +1,290 @@
+import type { KeyRecord } from "../kv/key-record.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import type { ByteReader } from "../lib/codec.ts";
+import { withLife } from "../rpc/request.ts";
+import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
+import type { ClientCore } from "./client-core.ts";
+import { type BatchChange, CompoundWrites, readRevision } from "./compound-writes.ts";
+import { type GivenBytes, keepBytes } from "./given-bytes.ts";
+import { checkRevision } from "./given-numbers.ts";
+import { type GivenRange, rangeToDelete } from "./given-range.ts";
+import { readKept, readRecord, readText } from "./kept-value.ts";
+import { KVError } from "./kv-error.ts";
+import { deleteRange } from "./range-deletion.ts";
+import {
+  type RangeOptions,
+  RangeReads,
+  type ReadOptions,
+  type ScanOptions,
+  type VersionsOptions,
+} from "./range-reads.ts";
+import { exactText, type NextValue, ReadThenWrite } from "./read-then-write.ts";
+import type { Scan } from "./scan.ts";
+import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
+import { readStale, type Stale, type StaleOptions } from "./stale-read.ts";
+import { NewTransaction } from "./transaction-builder.ts";
+
+/** The calls of a KVClient that read and write keys. KVClient says what all calls guarantee. */
+export class KeyClient {
+  readonly #core: ClientCore;
+  readonly #ranges: RangeReads;
+  readonly #compound: CompoundWrites;
+  readonly #readThenWrite: ReadThenWrite;
+
+  constructor(core: ClientCore) {
+    const { env, send, newName, timeoutMs } = core;
+    this.#core = core;
+    this.#ranges = new RangeReads(core.reads, timeoutMs);
+    this.#compound = new CompoundWrites(send);
+    const getRecord = (key: Bytes, options: CallOptions) => this.getRecord(key, options);
+    this.#readThenWrite = new ReadThenWrite({ clock: env.clock, send, getRecord, newName, timeoutMs });
+  }
+
+  /**
+   * Returns the value of a key as text, or undefined when the key does not exist. Bytes that are not UTF-8 become
+   * U+FFFD. Rejects with a KVError, whose outcome is `not-done` or `refused`.
+   */
+  get(key: GivenBytes, options: ReadOptions = {}): Promise<string | undefined> {
+    if (options.revision !== undefined) return this.#getAt(key, options).then((record) => record?.valueText);
+    return this.#read(key, 0, readText, options);
+  }
+
+  /** Returns the value of a key as bytes, or undefined when the key does not exist. Rejects as `get` does. */
+  getBytes(key: GivenBytes, options: ReadOptions = {}): Promise<Bytes | undefined> {
+    if (options.revision !== undefined) return this.#getAt(key, options).then((record) => record?.value);
+    return this.#read(key, 0, readKept, options);
+  }
+
+  /**
+   * Returns the value of a key, or undefined when the key does not exist. The result also says at which revisions the
+   * key was created and last changed. A revision is a number that each change of the database raises by 1. Rejects as
+   * `get` does.
+   */
+  getRecord(key: GivenBytes, options: ReadOptions = {}): Promise<KeyRecord | undefined> {
+    if (options.revision !== undefined) return this.#getAt(key, options);
+    return this.#read(key, withLife, readRecord, options);
+  }
+
+  /**
+   * Reads several keys at one revision. Returns their records in the order of `keys`, with undefined for each missing
+   * key. Rejects as `get` does.
+   */
+  getMany(keys: Iterable<GivenBytes>, options: ReadOptions = {}): Promise<(ScannedRecord | undefined)[]> {
+    return this.#ranges.getMany(keys, options);
+  }
+
+  /**
+   * Reads the keys of a range with their values, in the order of the keys. Without `prefix`, `start` and `end` these are
+   * all keys. Throws TypeError when an option is not valid.
+   *
+   * All records come from one revision: `revision` of the result. At most two pages of records are in memory, and leaving
+   * the loop early ends all work. The time limit holds for each page. A loop that goes on for a long time may reject with
+   * the code `ErrCompacted`, because the servers keep old revisions only for some time.
+   *
+   * @example
+   * for await (const { keyText, valueText } of client.scan({ prefix: "user/" })) console.log(keyText, valueText);
+   */
+  scan(options: ScanOptions = {}): Scan<ScannedRecord> {
+    return this.#ranges.scan(options);
+  }
+
+  /** Counts the keys of a range. The time limit holds for each part of the work. Rejects as `get` does. */
+  count(options: RangeOptions = {}): Promise<number> {
+    return this.#ranges.count(options);
+  }
+
+  /**
+   * Reads the changes of a key that the servers still keep, the newest first. With `revision`, leaves out later changes.
+   * Use the result like that of `scan`.
+   */
+  versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
+    return this.#ranges.versions(key, options);
+  }
+
+  /**
+   * Reads a key from the state of a single server. That state may lack the newest writes; `ageMs` says how old it may
+   * be. This works without a leader and without a majority: the client asks one server after the other until one
+   * answers.
+   *
+   * Rejects with a KVError. The code `ErrStale` (outcome `refused`) says that every state that was found is older than
+   * `maxAgeMs` or has an unknown age. Otherwise the outcome is `not-done`.
+   */
+  async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<KeyRecord>> {
+    const kept = keepBytes("key", key);
+    this.#core.checkOpen("get");
+    const { clock } = this.#core.env;
+    const deadlineMs = clock.monotonicMs() + timeoutOf(options, this.#core.timeoutMs);
+    return abortable(options.signal, "get", (resolve, reject) => {
+      const deadline = { leftMs: () => deadlineMs - clock.monotonicMs() };
+      readStale(this.#core.search.ends, kept, readRecord, options, deadline).then(resolve, reject);
+      return () => reject(new KVError("not-done", "Aborted", "Cannot get: the call was aborted"));
+    });
+  }
+
+  /**
+   * Sets the value of a key. When the promise resolves, the write is on the disks of a majority of the voters and is
+   * applied. Resolves with the revision of the write. Rejects with a KVError. Its outcome is `unknown` when the write was
+   * sent and no answer came in time.
+   */
+  put(key: GivenBytes, value: GivenBytes, options: CallOptions = {}): Promise<number> {
+    const change = () =>
+      ({ type: "put", key: keepBytes("key", key), value: keepBytes("value", value) }) as const;
+    return this.#core.write("put", change, readRevision, options);
+  }
+
+  /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */
+  delete(key: GivenBytes, options: CallOptions = {}): Promise<boolean> {
+    return this.#core.write(
+      "delete",
+      () => ({ type: "delete", key: keepBytes("key", key) }),
+      readTrue,
+      options,
+    );
+  }
+
+  /** Sets the value of a key that does not exist. Resolves with false when it exists. Rejects as `put` does. */
+  putIfAbsent(key: GivenBytes, value: GivenBytes, options: CallOptions = {}): Promise<boolean> {
+    return this.#compound.putIfAbsent(key, value, options);
+  }
+
+  /**
+   * Sets the value of a key if its present value is `expected`. If `expected` is undefined, the key must not exist.
+   * Resolves with false when the key has another value. Rejects as `put` does.
+   */
+  compareAndSet(
+    key: GivenBytes,
+    expected: GivenBytes | undefined,
+    value: GivenBytes,
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    return this.#compound.compareAndSet(key, expected, value, options);
+  }
+
+  /**
+   * Sets the value of a key that was last changed at `revision`: see `modified` of its record. 0 stands for a key that
+   * does not exist. Resolves with false when the key was changed at another revision. Rejects as `put` does.
+   */
+  putIfRevision(
+    key: GivenBytes,
+    value: GivenBytes,
+    revision: number,
+    options: CallOptions = {},
+  ): Promise<boolean> {
+    return this.#compound.putIfRevision(key, value, revision, options);
+  }
+
+  /**
+   * Adds to a value that is a decimal number of 64 bits, and resolves with the sum. A missing key counts as 0. Rejects as
+   * `put` does, also with the code `ErrNotNumber` or `ErrOverflow` (outcome `done`; nothing was changed).
+   */
+  increment(key: GivenBytes, by: bigint | number = 1, options: CallOptions = {}): Promise<bigint> {
+    return this.#compound.increment(key, by, options);
+  }
+
+  /**
+   * Puts and deletes several keys at once: other programs see all changes or none. Resolves with the revision of the
+   * changes. The last change of a key counts. At most 10,000 changes are possible. Rejects as `put` does.
+   */
+  batch(changes: Iterable<BatchChange>, options: CallOptions = {}): Promise<number> {
+    return this.#compound.batch(changes, options);
+  }
+
+  /**
+   * Deletes the keys of a range, and resolves with their number. Up to 10,000 keys are deleted at once. **A larger range
+   * is deleted in slices**, one after the other: other programs may see that a part is gone, and the time limit holds for
+   * each slice. When such a call fails, a part of the keys may be deleted; then the outcome is `unknown`. Repeat the call
+   * to delete the rest. Otherwise it rejects as `put` does.
+   */
+  async deleteRange(range: GivenRange, options: CallOptions = {}): Promise<number> {
+    return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
+  }
+
+  /**
+   * Moves the value of the key `from` to the key `to`, at once. Resolves with false, and changes nothing, when `from` does
+   * not exist, or when `to` exists and `overwrite` is not true. Rejects as `put` does.
+   */
+  rename(
+    from: GivenBytes,
+    to: GivenBytes,
+    options: CallOptions & { readonly overwrite?: boolean } = {},
+  ): Promise<boolean> {
+    return this.#readThenWrite.rename(from, to, options);
+  }
+
+  /**
+   * Replaces the value of a key by the value that `next` returns for it. Resolves with the revision of the write. `next`
+   * gets the value as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it.
+   *
+   * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
+   * limit has passed. `next` gets undefined when the key does not exist. It may return undefined to delete the key, or
+   * throw to give up; then nothing is changed, and the call rejects with the same error. Otherwise it rejects as `put`
+   * does.
+   *
+   * @example
+   * await client.update("visits", (value) => `${Number(value ?? 0) + 1}`);
+   */
+  update(key: GivenBytes, next: NextValue, options: CallOptions = {}): Promise<number> {
+    return this.#readThenWrite.update(key, exactText, next, options);
+  }
+
+  /** Does the same as `update`, but `next` gets the value as bytes. */
+  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: CallOptions = {}): Promise<number> {
+    return this.#readThenWrite.update(key, (value) => value, next, options);
+  }
+
+  /**
+   * Begins a transaction. `compare` makes its conditions, and `operations` its operations. `await` runs it. Operations
+   * that only read are possible, too. All changes have one revision, and other programs see all of them or none.
+   *
+   * A condition that is false is no error: `isTrue` of the result says which operations have run. Rejects as `put` does.
+   *
+   * @example
+   * const { isTrue, results } = await client
+   *   .transaction()
+   *   .if(compare.valueOf("door").is("open"))
+   *   .then(operations.put("door", "closed"), operations.add("visits", 1))
+   *   .else(operations.get("door"));
+   */
+  transaction(): NewTransaction {
+    return new NewTransaction(this.#core.send);
+  }
+
+  /**
+   * Makes `revision` the oldest revision that can be read, so that the servers can free the space of older values. Without
+   * `revision`, only the present state can be read afterwards. The servers also do this by themselves: see `history` in
+   * their configuration. Resolves with the oldest revision that can be read. Rejects as `put` does. The code `ErrRevision`
+   * says that older revisions are gone already, or that `revision` is in the future.
+   */
+  async compact(revision?: number, options: CallOptions = {}): Promise<number> {
+    const change = { type: "compact", revision: checkRevision(revision) } as const;
+    return this.#core.send("compact the history", change, (payload) => payload.varint(), options);
+  }
+
+  #read<T>(
+    key: GivenBytes,
+    flags: number,
+    decode: (payload: ByteReader) => T,
+    options: CallOptions,
+  ): Promise<T | undefined> {
+    return abortable(options.signal, "get", (resolve, reject) => {
+      const asked = {
+        name: "get",
+        key: keepBytes("key", key),
+        flags,
+        decode,
+        timeoutMs: timeoutOf(options, this.#core.timeoutMs),
+      };
+      const read = this.#core.reads.read<T>({ ...asked, resolve, reject });
+      return () => this.#core.reads.abort(read);
+    });
+  }
+
+  async #getAt(key: GivenBytes, options: ReadOptions): Promise<ScannedRecord | undefined> {
+    return (await this.#ranges.getMany([key], options))[0];
+  }
+}
+
+/** The answer to a delete says by its status whether the key existed. */
+function readTrue(): boolean {
+  return true;
+}
