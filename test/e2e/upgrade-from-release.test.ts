@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type KVError, type NodeStatus, operations } from "kvraft";
+import { operations } from "kvraft";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { binary } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
@@ -19,7 +19,10 @@ afterAll(cleanUp);
 const releases = join(import.meta.dir, "releases");
 const programs = readdirSync(releases).filter((version) => existsSync(programOf(version)));
 
-test("there is a program of an earlier release", () => expect(programs).toContain("0.2.0"));
+/** The level of each release. */
+const levels: Record<string, number> = { "0.2.0": 1, "0.3.0": 2 };
+
+test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
 
 for (const version of programs)
   test(`three servers of version ${version} are upgraded one by one under load`, async () => {
@@ -33,23 +36,19 @@ for (const version of programs)
     const client = cluster.client({ timeoutMs: 20_000 });
     await client.put("before", "1");
     // An old server does not know what is new. The error says what to do.
-    const error = await Array.fromAsync(client.scan()).catch((reason: unknown) => reason as KVError);
-    expect(error).toMatchObject({ outcome: "refused", code: "ErrLevel" });
-    expect(String(error)).toContain("upgrade all servers of the cluster");
+    const level = levels[version]!;
+    if (level < 2) await expectTooOld(Array.fromAsync(client.scan()));
+    else expect(await client.increment("before")).toBe(2n);
     const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
 
     for (const [index, server] of cluster.servers.entries()) {
+      await awaitLevel(cluster, level);
       expect(await cluster.stop(index)).toBe(0);
       server.binary = binary;
       server.start();
       await cluster.awaitCaughtUp(index);
     }
-    await until(`level ${supportedLevel} on all servers`, async () => {
-      const { nodes } = JSON.parse((await cluster.cli(["status", "-o", "json"])).stdout) as {
-        nodes: NodeStatus[];
-      };
-      return nodes.every(({ level }) => level === supportedLevel);
-    });
+    await awaitLevel(cluster, supportedLevel);
     await workload.gaps();
     await workload.stop();
     await workload.check(cluster.client());
@@ -62,6 +61,19 @@ for (const version of programs)
     const keys = (await Array.fromAsync(client.scan({ end: "d" }))).map(({ keyText }) => keyText);
     expect(keys).toEqual(["before", "counter"]);
   }, 60_000);
+
+async function expectTooOld(call: Promise<unknown>): Promise<void> {
+  const error = await call.catch((reason: unknown) => reason);
+  expect(error).toMatchObject({ outcome: "refused", code: "ErrLevel" });
+  expect(String(error)).toMatch(/upgrade/i);
+}
+
+async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
+  await using client = cluster.client();
+  await until(`level ${wanted} on all servers`, async () =>
+    (await client.status()).every(({ level }) => level === wanted),
+  );
+}
 
 function programOf(version: string): string {
   return join(releases, version, "kvraft.js.gz");
