@@ -1,7 +1,7 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { type ClientConfig, configBytesMax, defaultTimeoutMs } from "../config/config.ts";
 import { misspeltClientVariables } from "../config/given-settings.ts";
-import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
+import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Context, Settings } from "./context.ts";
@@ -49,18 +49,17 @@ export async function resolveEndpoints(context: Context, settings: Settings): Pr
 }
 
 /**
- * Parses a list like `host:port,host:port`, and drops repeated addresses. Throws a KvraftError (USAGE) for a wrong
- * address. `source` is the flag or variable that the message names.
+ * Parses a list like `host:port,host:port`, also after `kvraft://`, and drops repeated addresses. Throws a KvraftError
+ * (USAGE) for a wrong address. `source` is the flag or variable that the message names.
  */
 export function parseEndpointList(text: string, source: string): Address[] {
   const byText = new Map<string, Address>();
-  for (const part of text.split(",")) {
-    const trimmed = part.trim();
-    const address = parseAddress(trimmed);
+  for (const part of splitServers(text)) {
+    const address = parseAddress(part);
     if (address === undefined)
       throw new KvraftError(
         "USAGE",
-        `Cannot use ${source} ${JSON.stringify(text)}: ${JSON.stringify(trimmed)} is not a host:port; ` +
+        `Cannot use ${source} ${JSON.stringify(text)}: ${JSON.stringify(part)} is not a host:port; ` +
           "write it like 127.0.0.1:5001,127.0.0.1:5002 (IPv6 in brackets: [::1]:5001)",
       );
     byText.set(formatAddress(address), address);

@@ -1,6 +1,7 @@
 /** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
 import { nanoid } from "nanoid";
 import { defaultTimeoutMs } from "../config/config.ts";
+import { realClientEnv } from "../env/client-env.ts";
 import type { Address } from "../lib/address.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
@@ -9,7 +10,7 @@ import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import type { Change, SendChange } from "./change.ts";
-import { clientEndsOf, realClientEnv } from "./client-ends.ts";
+import { clientEndsOf, configuredTimeoutOf } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
@@ -37,7 +38,7 @@ export class ClientCore {
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
     checkEnds(ends);
     this.env = options.env ?? realClientEnv();
-    this.timeoutMs = checkTimeout(options.timeoutMs ?? defaultTimeoutMs);
+    this.timeoutMs = checkTimeout(options.timeoutMs ?? configuredTimeoutOf(ends) ?? defaultTimeoutMs);
     const attemptMs = Math.min(attemptTimeoutMs, this.timeoutMs);
     this.cluster = new ExpectedCluster(
       checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,

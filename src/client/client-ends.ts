@@ -1,9 +1,6 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
-import { BunClock } from "../env/bun-clock.ts";
-import { BunNet } from "../env/bun-net.ts";
-import type { Clock } from "../env/clock.ts";
-import type { Net } from "../env/net.ts";
+import { realClientEnv } from "../env/client-env.ts";
 import { readGivenFile } from "../env/read-given-file.ts";
 import type { Address } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
@@ -13,17 +10,20 @@ import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
-import { checkAddress } from "./given-options.ts";
+import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./given-options.ts";
 
-/** The real clock and the real network. */
-export function realClientEnv(): { readonly clock: Clock; readonly net: Net } {
-  return { clock: new BunClock(), net: new BunNet() };
+/** The `timeout` of the configuration file that each end comes from, in ms. */
+const configuredTimeouts = new WeakMap<ClientEnd, number>();
+
+/** Returns the time limit of the file that `getClientEnds` has read these ends from, in ms. Undefined for other ends. */
+export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefined {
+  return ends.map((end) => configuredTimeouts.get(end)).find((timeoutMs) => timeoutMs !== undefined);
 }
 
 /**
- * Reads a client configuration file (YAML: `servers` and `clusterId`), and returns one ClientEnd (a connection to one
- * server) for each server. The `timeout` in the file is not used here: pass `timeoutMs` to `makeKVClient`. Throws a
- * KvraftError with the code `CONFIG` when the file is missing or wrong.
+ * Reads a client configuration file (YAML: `servers`, `timeout` and `clusterId`), and returns one ClientEnd (a
+ * connection to one server) for each server. A client of these ends uses `timeout` and `clusterId` as its defaults.
+ * Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const bytes = readGivenFile(path, configBytesMax);
@@ -32,8 +32,10 @@ export function getClientEnds(path: string): ClientEnd[] {
   const text = fromUtf8Strict(bytes);
   if (text === undefined)
     throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": it is not UTF-8`);
-  const { servers, clusterId } = parseClientConfig(text, path);
-  return clientEndsOf(servers, realClientEnv(), clusterId);
+  const { servers, clusterId, timeoutMs } = parseClientConfig(text, path);
+  const ends = clientEndsOf(servers, realClientEnv(), clusterId);
+  for (const end of ends) configuredTimeouts.set(end, timeoutMs);
+  return ends;
 }
 
 const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
@@ -41,24 +43,27 @@ const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose
 /**
  * Connects to one server. Resolves with a connected ClientEnd, which the caller has to close, or with the reason why there
  * is no connection. `timeoutMs` is the time limit, in ms. Default: 2000. Rejects with TypeError when `address` is not a
- * valid address.
+ * valid `"host:port"` or `{host, port}`.
  */
-export async function tryConnect(address: Address, timeoutMs = connectTimeoutMs): Promise<ConnectResult> {
-  return dialOnce(realClientEnv(), checkAddress(address), hello, timeoutMs);
+export async function tryConnect(
+  address: Address | string,
+  timeoutMs = connectTimeoutMs,
+): Promise<ConnectResult> {
+  return dialOnce(realClientEnv(), checkAddress(address), hello, checkTimeout(timeoutMs));
 }
 
 /**
  * Returns one ClientEnd (a connection to one server) for each address. A ClientEnd connects when it is used for the
  * first time. With a `clusterId`, it accepts only a server of that cluster. Throws TypeError when an address is not
  * valid.
+ *
+ * @example
+ * clientEndsOf("kvraft://db1:5001,db2:5001");
+ * clientEndsOf([{ host: "db1", port: 5001 }, "db2:5001"]);
  */
-export function clientEndsOf(
-  addresses: readonly Address[],
-  env = realClientEnv(),
-  clusterId?: string,
-): ClientEnd[] {
+export function clientEndsOf(servers: GivenServers, env = realClientEnv(), clusterId?: string): ClientEnd[] {
   const ours = clusterId === undefined ? hello : { ...hello, clusterId };
-  return addresses.map(
-    (address) => new ClientEnd(env, checkAddress(address), ours, { closeGraceMs: clientCloseGraceMs }),
+  return checkServers(servers).map(
+    (address) => new ClientEnd(env, address, ours, { closeGraceMs: clientCloseGraceMs }),
   );
 }

@@ -1,8 +1,11 @@
 import type { Clock } from "../env/clock.ts";
-import type { Net } from "../env/net.ts";
+import type { Dialer } from "../env/net.ts";
 
 export interface KVClientOptions {
-  /** The time limit of a call, in ms. One call can have another limit (CallOptions). Default: 5000. */
+  /**
+   * The time limit of a call, in ms. One call can have another limit (CallOptions). Default: the `timeout` of the
+   * configuration file. If there is none, 5000.
+   */
   readonly timeoutMs?: number;
   /**
    * The id of the cluster, 16 hexadecimal digits. The client uses no other cluster. Default: the `clusterId` of
@@ -15,7 +18,7 @@ export interface KVClientOptions {
 
 export interface ClientEnv {
   readonly clock: Clock;
-  readonly net: Net;
+  readonly net: Dialer;
   /**
    * Returns a name for a new session, which is the numbered writes of one client. It must return another name each time.
    * Default: `nanoid`.

@@ -51,8 +51,12 @@ function checkText(what: string, text: string): string {
  * of such a buffer is empty, so the client would store an empty key or value.
  */
 function checkAttached(what: string, buffer: ArrayBufferLike): void {
-  if (buffer instanceof ArrayBuffer && buffer.detached)
+  try {
+    // Node.js 20 lacks `buffer.detached`, but `slice` throws for such a buffer.
+    if (buffer.byteLength === 0) buffer.slice(0);
+  } catch {
     throw new TypeError(`Cannot use this buffer as a ${what}: it is detached, its bytes were transferred`);
+  }
 }
 
 /**

@@ -2,7 +2,7 @@
  * Checks of the arguments that a program passes to make a client. A wrong argument is reported at once, because later
  * it would cause an error that is hard to explain.
  */
-import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
+import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 
 /**
@@ -30,13 +30,42 @@ export function checkTimeout(given: number): number {
   throw new TypeError(`Cannot use ${shown(given)} as timeoutMs: wanted a number of milliseconds above 0`);
 }
 
-export function checkAddress(given: Address): Address {
+/** The servers of a cluster: a URL such as `kvraft://db1:5001,db2:5001`, the same without `kvraft://`, or a list. */
+export type GivenServers = string | readonly (Address | string)[];
+
+/** Returns the addresses of the servers. Throws TypeError when one of them is not valid. */
+export function checkServers(given: GivenServers): Address[] {
+  if (Array.isArray(given)) return given.map(checkAddress);
+  if (typeof given !== "string")
+    throw new TypeError(
+      `Cannot use ${shown(given)} as servers: wanted a URL such as ${exampleUrl}, or a list of addresses`,
+    );
+  // The message does not repeat this URL, because a password must not reach a log.
+  if (given.includes("@"))
+    throw new TypeError(`Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}`);
+  return [...new Set(splitServers(given))].map(checkAddress);
+}
+
+const exampleUrl = "kvraft://db1:5001,db2:5001";
+
+/** Returns the address. Throws TypeError unless `given` is a valid `{host, port}` or `"host:port"`. */
+export function checkAddress(given: Address | string): Address {
+  if (typeof given === "string") return addressOfText(given);
   const { host, port } = given ?? {};
   const address = typeof host === "string" ? parseAddress(formatAddress({ host, port })) : undefined;
   if (address !== undefined && typeof port === "number") return address;
   throw new TypeError(
     `Cannot make an end of host ${shown(host)} and port ${shown(port)}: wanted the name of a host or its IP address, ` +
       "without brackets, and a port from 1 to 65535",
+  );
+}
+
+function addressOfText(given: string): Address {
+  const address = parseAddress(given);
+  if (address !== undefined) return address;
+  throw new TypeError(
+    `Cannot use ${shown(given)} as the address of a server: wanted host:port, for example db1:5001 or [::1]:5001; ` +
+      `a URL looks like ${exampleUrl}, and getClientEnds reads a configuration file`,
   );
 }
 

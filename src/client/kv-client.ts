@@ -50,6 +50,11 @@ import type {
   ThenResult,
 } from "./transaction-builder.ts";
 
+export type { Address } from "../lib/address.ts";
+export { type ErrorCode, KvraftError } from "../lib/error.ts";
+export { ClientEnd } from "../rpc/client-end.ts";
+export type { ConnectResult } from "../rpc/try-connect.ts";
+export type { GivenServers } from "./given-options.ts";
 export type { Outcome } from "./kv-error.ts";
 export type {
   BatchChange,
@@ -101,12 +106,15 @@ export interface SnapshotOptions {
 }
 
 /**
- * Makes a client of a cluster. `ends` are the connections to its servers: `getClientEnds` or `clientEndsOf` makes them.
- * The client closes them when it is closed. Throws TypeError when an argument is not valid, or when one of `ends`
- * belongs to another client.
+ * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, or the connections that
+ * `getClientEnds` or `clientEndsOf` has made. The client closes them when it is closed. Throws TypeError when an
+ * argument is not valid, or when a connection belongs to another client.
  */
-export function makeKVClient(ends: readonly ClientEnd[], options: KVClientOptions = {}): KVClient {
-  return new KVClient(ends, options);
+export function makeKVClient(
+  servers: string | readonly ClientEnd[],
+  options: KVClientOptions = {},
+): KVClient {
+  return new KVClient(typeof servers === "string" ? clientEndsOf(servers, options.env) : servers, options);
 }
 
 /**

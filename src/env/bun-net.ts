@@ -1,10 +1,13 @@
+import type { Socket as NodeSocket } from "node:net";
+import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
+import { assert } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
-import { BunDial } from "./bun-dial.ts";
 import { BunSocket, events } from "./bun-socket.ts";
 import { codeOf } from "./error-code.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
+import { type DialRuntime, TcpDial } from "./tcp-dial.ts";
 
 /**
  * TCP through Bun. Both sides allow half-open connections, so that one side can end its stream and still receive
@@ -18,7 +21,12 @@ import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net
  */
 export class BunNet implements Net {
   readonly #clock = new BunClock();
-  readonly #names = new HostNames(this.#clock);
+  readonly #runtime: DialRuntime = {
+    clock: this.#clock,
+    names: new HostNames(this.#clock),
+    adopt,
+    noRouteTo,
+  };
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
     try {
@@ -41,7 +49,50 @@ export class BunNet implements Net {
     opened: (socket: Socket) => SocketHandler,
     failed: (reason: string, kind: ConnectFailure) => void,
   ): { cancel(): void } {
-    return new BunDial(this.#clock, this.#names, host, port, opened, failed).start();
+    return new TcpDial(this.#runtime, host, port, opened, failed).start();
+  }
+}
+
+/** A socket of node:net contains a socket of Bun. As soon as the connection is open, only Bun's socket is used. */
+function adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void {
+  const raw = rawSocketOf(connection);
+  raw.reload({ socket: events });
+  new BunSocket(raw).opened(opened);
+}
+
+/** Returns the socket of Bun inside a socket of node:net. The types of node:net do not mention it. */
+function rawSocketOf(
+  attempt: NodeSocket,
+): RawSocket<BunSocket> & { reload(to: { socket: RawHandler<BunSocket> }): void } {
+  const handle: unknown = (attempt as { _handle?: unknown })._handle;
+  assert(
+    typeof handle === "object" && handle !== null && "reload" in handle,
+    "a socket of node:net holds one of Bun's",
+  );
+  return handle as ReturnType<typeof rawSocketOf>;
+}
+
+/**
+ * Returns the error code when this machine has no route to the host, else undefined.
+ *
+ * Bun reports ECONNREFUSED also when there is no route. So this check connects a UDP socket: this sends nothing, but
+ * fails without a route.
+ *
+ * For a silent host in the same network segment there is a route. The system gives up on such a host after three
+ * seconds, and our attempts end earlier. `address` must not be a name, because Bun would look up a name on the event
+ * loop.
+ */
+async function noRouteTo(address: string, port: number): Promise<string | undefined> {
+  try {
+    const probe = await Bun.udpSocket({
+      hostname: address.includes(":") ? "::" : "0.0.0.0",
+      connect: { hostname: address, port },
+      socket: {},
+    });
+    probe.close();
+    return undefined;
+  } catch (error) {
+    return String(codeOf(error) ?? error);
   }
 }
 

@@ -1,13 +1,7 @@
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import type { Bytes } from "../lib/bytes.ts";
-import { codeOf } from "./error-code.ts";
-import type { Socket, SocketHandler } from "./net.ts";
-
-/**
- * After this time (ms) without data, the system checks whether the other machine still answers. So it notices a machine
- * that has lost power and could not close its connections.
- */
-const keepAliveMs = 15_000;
+import { whyClosed } from "./error-code.ts";
+import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 /** The handlers for Bun. Each passes its event to the BunSocket of the connection. */
 export const events: RawHandler<BunSocket> = {
@@ -106,12 +100,6 @@ export class BunSocket implements Socket {
   #closed(error: Error | undefined): void {
     const handler = this.#handler;
     this.#handler = undefined;
-    handler?.closed(error === undefined ? "the connection is closed" : whyLost(error));
+    handler?.closed(whyClosed(error));
   }
-}
-
-function whyLost(error: Error): string {
-  const code = codeOf(error);
-  if (code === "ECONNRESET") return "the other side reset the connection";
-  return code ?? error.message;
 }

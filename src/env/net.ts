@@ -1,5 +1,11 @@
 import type { Bytes } from "../lib/bytes.ts";
 
+/**
+ * After this time (ms) without data, the system checks whether the other machine still answers. So it notices a machine
+ * that has lost power and could not close its connections.
+ */
+export const keepAliveMs = 15_000;
+
 /** The events of a socket for its owner. Calls never nest: no event arrives during a call to the socket. */
 export interface SocketHandler {
   /** Bytes have arrived. The handler may keep them. */
@@ -50,9 +56,13 @@ export interface Acceptor {
  */
 export type ConnectFailure = "refused" | "reset" | "unreachable";
 
-export interface Net {
+export interface Net extends Dialer {
   /** Listens on an address. Throws a KvraftError (IO_ERROR) with the address when this is not possible. */
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
+}
+
+/** The part of the network that a client needs. */
+export interface Dialer {
   /**
    * Connects to an address. Later calls `opened` or `failed` once, but nothing after `cancel`. Only the time limit of
    * the operating system applies, so callers need their own.

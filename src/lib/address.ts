@@ -35,6 +35,19 @@ export function parseFindableAddress(text: string): Address | undefined {
   return address === undefined || isAnyHost(address.host) ? undefined : address;
 }
 
+/**
+ * Splits a list of servers into the texts of its addresses, which `parseAddress` can check.
+ *
+ *     servers := list | "kvraft://" list ["/"]
+ *     list    := address ("," address)*
+ *
+ * Example: `kvraft://db1:5001,db2:5001`.
+ */
+export function splitServers(text: string): string[] {
+  const list = /^kvraft:\/\/(.*?)\/?$/i.exec(text.trim())?.[1] ?? text;
+  return list.split(",").map((part) => part.trim());
+}
+
 /** Returns the text of an address. `parseAddress` can read this text. */
 export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;

@@ -8,5 +8,26 @@ import type { Bytes } from "./bytes.ts";
  * length 0, no content, checksum 0. Use another seed where this matters.
  */
 export function crc32(bytes: Bytes, seed = 0): number {
-  return Bun.hash.crc32(bytes, seed);
+  // For an empty array without memory, zlib returns 0 instead of the seed.
+  return bytes.length === 0 ? seed : fastestCrc32(bytes, seed);
+}
+
+/** Bun has a native checksum, and so has Node.js from version 20.16 on. Loading node:zlib would delay each start on Bun. */
+const fastestCrc32: (bytes: Bytes, seed: number) => number =
+  typeof Bun === "undefined"
+    ? (process.getBuiltinModule?.("node:zlib").crc32 ?? portableCrc32())
+    : Bun.hash.crc32;
+
+/** Returns a function that calculates the same checksum as `crc32` in JavaScript. */
+export function portableCrc32(): (bytes: Bytes, seed: number) => number {
+  const table = Int32Array.from({ length: 256 }, (_, byte) => {
+    let rest = byte;
+    for (let bit = 0; bit < 8; bit++) rest = (rest >>> 1) ^ (rest & 1 ? 0xedb88320 : 0);
+    return rest;
+  });
+  return (bytes, seed) => {
+    let rest = ~seed;
+    for (let at = 0; at < bytes.length; at++) rest = (rest >>> 8) ^ table[(rest ^ bytes[at]!) & 0xff]!;
+    return ~rest >>> 0;
+  };
 }

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Net } from "../env/net.ts";
+import type { Dialer } from "../env/net.ts";
+import { newPromise } from "../env/new-promise.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/codec.ts";
@@ -32,7 +33,7 @@ import {
 } from "./wire-limits.ts";
 
 export interface ClientEndEnv {
-  readonly net: Net;
+  readonly net: Dialer;
   readonly clock: Clock;
 }
 
@@ -276,7 +277,7 @@ export class ClientEnd {
    */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed.promise;
-    this.#closed = Promise.withResolvers<void>();
+    this.#closed = newPromise<void>();
     this.#stopDialling();
     this.#check?.cancel();
     for (const call of this.#calls.takeAll())

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { ConnectFailure, Net, Socket, SocketHandler } from "../env/net.ts";
+import type { ConnectFailure, Dialer, Socket, SocketHandler } from "../env/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -38,7 +38,7 @@ export type DialOutcome<Context> =
  * the dial succeeds, `owner` gets the events of the connection from then on.
  */
 export function dial<Context>(
-  env: { readonly net: Net; readonly clock: Clock },
+  env: { readonly net: Dialer; readonly clock: Clock },
   address: Address,
   hello: Hello,
   timeoutMs: number,
@@ -62,7 +62,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #owner: ConnectionOwner<Context>;
   readonly #options: LinkOptions;
   readonly #done: (outcome: DialOutcome<Context>) => void;
-  readonly #net: Net;
+  readonly #net: Dialer;
   readonly #address: Address;
   readonly #timer: Timer;
   /**
@@ -75,7 +75,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #isDone = false;
 
   constructor(
-    env: { readonly net: Net; readonly clock: Clock },
+    env: { readonly net: Dialer; readonly clock: Clock },
     address: Address,
     hello: Hello,
     timeoutMs: number,

@@ -68,3 +68,7 @@ test("a variable that is nearly one of a client gives a warning, and one of a se
     "warning: KVRAFT_ENDPOINT is no variable of kvraft; did you mean KVRAFT_ENDPOINTS?",
   ]);
 });
+
+test("the endpoints may be a URL", async () => {
+  expect((await openedBy(new World(), "-e", "kvraft://e:5,e:6"))?.servers).toEqual(["e:5", "e:6"]);
+});

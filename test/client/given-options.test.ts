@@ -1,6 +1,13 @@
 import { expect, test } from "bun:test";
-import { clientEndsOf, makeKVClient, tryConnect } from "../../src/client/kv-client.ts";
-import type { Address } from "../../src/lib/address.ts";
+import {
+  ClientEnd,
+  clientEndsOf,
+  getClientEnds,
+  KvraftError,
+  makeKVClient,
+  tryConnect,
+} from "../../src/client/kv-client.ts";
+import { type Address, formatAddress } from "../../src/lib/address.ts";
 
 // The arguments for a client are checked when the program passes them. Later, a wrong argument would look like a
 // deadline that has passed, or like another failure.
@@ -10,7 +17,6 @@ const ends = () => clientEndsOf([{ host: "127.0.0.1", port: 9 }]);
 test.each([
   ["nothing", undefined],
   ["an empty list", []],
-  ["text", "127.0.0.1:9"],
   ["addresses", [{ host: "127.0.0.1", port: 9 }]],
 ])("%s is no list of ends", (_, given) => {
   expect(() => makeKVClient(given as never)).toThrow(TypeError);
@@ -71,4 +77,40 @@ test("ends of another client are refused, because either client would close them
   await client.close();
   expect(() => makeKVClient(given)).toThrow(new RegExp(wanted));
   await makeKVClient(ends()).close();
+});
+
+test("servers are given as a URL, as a list in one text, or as a list of addresses", () => {
+  const forms = [
+    "kvraft://a:1,[::1]:2",
+    "KVRAFT://A:1,[::1]:2,A:1/",
+    " a:1, [::1]:2\n",
+    [{ host: "a", port: 1 }, "[::1]:2"],
+  ];
+  for (const form of forms) {
+    const found = clientEndsOf(form);
+    expect(found.map(({ address }) => formatAddress(address))).toEqual(["a:1", "[::1]:2"]);
+    expect(found[0]).toBeInstanceOf(ClientEnd);
+  }
+});
+
+test.each([
+  "",
+  "kvraft://",
+  "kvraft://a",
+  "kvraft://a:1,",
+  "kvraft://a:1/db",
+  "kvraft://a:1?tls",
+  "http://a:1",
+  "c.yml",
+])("%p is refused as a URL", (url) => {
+  expect(() => makeKVClient(url)).toThrow(TypeError);
+  expect(() => makeKVClient(url)).toThrow("a URL looks like kvraft://db1:5001,db2:5001");
+});
+
+test("the error for a URL with a password does not show the password", () => {
+  expect(() => makeKVClient("kvraft://me:secret@a:1")).toThrow(/^(?!.*secret).*a user or a password/);
+});
+
+test("a missing configuration file is a KvraftError", () => {
+  expect(() => getClientEnds("/no/such/client.yml")).toThrow(KvraftError);
 });

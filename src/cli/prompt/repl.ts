@@ -1,4 +1,5 @@
-import type { Client, Command, Context, Settings } from "../context.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { readLines } from "../input.ts";
 import { withClient } from "../with-client.ts";
@@ -9,11 +10,13 @@ export const replCommand: Command = {
   name: "repl",
   foreignNames: ["shell", "prompt", "cli", "console", "connect"],
   summary: "Open a prompt for the commands on keys and on the cluster",
-  usage: "",
+  usage: "[CONFIG]",
   argumentsMin: 0,
-  argumentsMax: 0,
+  argumentsMax: 1,
   flags: [],
   details: [
+    "CONFIG is the configuration file of a client, as with --config.",
+    "",
     "At a terminal, type help to see the commands. They are those of the shell without kvraft: list user/ --keys. Tab",
     "completes commands, flags and keys. Ctrl-C clears the line, or stops a list, an import or an export. Ctrl-D leaves.",
     "The history is kept in $KVRAFT_HISTFILE, or in kvraft/history below $XDG_STATE_HOME or ~/.local/state. A line that",
@@ -22,10 +25,18 @@ export const replCommand: Command = {
     "If stdin is a pipe or a file, kvraft runs its lines without a prompt. Only values go to stdout. The first error",
     "ends the command, with the exit status of that error. An answer that is no, such as a missing key, is no error.",
   ].join("\n"),
-  examples: ["kvraft repl", "printf 'put a 1\\nget a\\n' | kvraft repl"],
-  run: (context, call) =>
-    withClient(context, call.settings, (client) => runRepl(context, client, call.settings)),
+  examples: ["kvraft repl", "kvraft repl config/client.yml", "printf 'put a 1\\nget a\\n' | kvraft repl"],
+  run: (context, call) => {
+    const settings = settingsOf(call);
+    return withClient(context, settings, (client) => runRepl(context, client, settings));
+  },
 };
+
+function settingsOf({ positionals: [configPath], settings }: Call): Settings {
+  if (configPath === undefined) return settings;
+  if (settings.configPath === undefined) return { ...settings, configPath };
+  throw usageError("repl takes one configuration, found CONFIG and --config", replCommand);
+}
 
 /** Runs the lines of a terminal, a pipe or a file until the input ends or a line says `exit`. Returns the exit status. */
 export async function runRepl(context: Context, client: Client, settings: Settings): Promise<number> {

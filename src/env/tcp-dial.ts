@@ -1,7 +1,4 @@
 import { isIP, Socket as NodeSocket } from "node:net";
-import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
-import { assert } from "../lib/assert.ts";
-import { BunSocket, events } from "./bun-socket.ts";
 import type { Clock, Timer } from "./clock.ts";
 import { codeOf } from "./error-code.ts";
 import type { HostNames } from "./host-names.ts";
@@ -23,17 +20,25 @@ interface Failed {
   readonly kind: ConnectFailure;
 }
 
+/** The parts of a dial that differ between Bun and Node.js. */
+export interface DialRuntime {
+  readonly clock: Clock;
+  readonly names: HostNames;
+  /** Makes a Socket of an open connection, and passes it to `opened`. */
+  adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
+  /** Checks a refused connection. Returns an error code when the true reason is a missing route to the host. */
+  noRouteTo?(address: string, port: number): Promise<string | undefined>;
+}
+
 /**
  * One attempt to connect to a host. It looks up the name, tries the addresses one after the other, and keeps the
  * first connection that opens.
  *
- * The attempt uses node:net, because an attempt of Bun.connect cannot be cancelled: it would hold a descriptor for
- * two minutes when the host does not answer. A socket of node:net contains a socket of Bun. As soon as the connection
- * is open, only Bun's socket is used.
+ * The attempt uses node:net on Bun, too, because an attempt of Bun.connect cannot be cancelled: it would hold a
+ * descriptor for two minutes when the host does not answer.
  */
-export class BunDial {
-  readonly #clock: Clock;
-  readonly #names: HostNames;
+export class TcpDial {
+  readonly #runtime: DialRuntime;
   readonly #host: string;
   readonly #port: number;
   readonly #opened: (socket: Socket) => SocketHandler;
@@ -46,15 +51,13 @@ export class BunDial {
   #isOver = false;
 
   constructor(
-    clock: Clock,
-    names: HostNames,
+    runtime: DialRuntime,
     host: string,
     port: number,
     opened: (socket: Socket) => SocketHandler,
     failed: (reason: string, kind: ConnectFailure) => void,
   ) {
-    this.#clock = clock;
-    this.#names = names;
+    this.#runtime = runtime;
     this.#host = host;
     this.#port = port;
     this.#opened = opened;
@@ -64,7 +67,7 @@ export class BunDial {
   start(): this {
     if (isIP(this.#host) !== 0) this.#tryAll([this.#host]);
     else
-      this.#lookup = this.#names.lookUp(this.#host, (outcome) => {
+      this.#lookup = this.#runtime.names.lookUp(this.#host, (outcome) => {
         if (outcome.ok) this.#tryAll(outcome.addresses.slice(0, addressesMax));
         else this.#reportFailure({ reason: whyUnknown(outcome.code), kind: "unreachable" });
       });
@@ -90,7 +93,7 @@ export class BunDial {
     const [address, ...left] = this.#left;
     if (this.#isOver || address === undefined) return;
     this.#left = left;
-    if (left.length > 0) this.#timer = this.#clock.after(nextAddressMs, () => this.#tryNext());
+    if (left.length > 0) this.#timer = this.#runtime.clock.after(nextAddressMs, () => this.#tryNext());
     const attempt = new NodeSocket({ allowHalfOpen: true });
     this.#attempts.add(attempt);
     attempt.once("connect", () => this.#connected(attempt));
@@ -104,16 +107,15 @@ export class BunDial {
 
   #connected(attempt: NodeSocket): void {
     if (this.#isOver) return void attempt.destroy();
-    const raw = rawSocketOf(attempt);
     this.#attempts.delete(attempt);
     this.cancel();
-    raw.reload({ socket: events });
-    new BunSocket(raw).opened(this.#opened);
+    this.#runtime.adopt(attempt, this.#opened);
   }
 
   async #attemptFailed(attempt: NodeSocket, address: string, error: unknown): Promise<void> {
+    if (this.#isOver) return;
     const code = String(codeOf(error) ?? error);
-    const failed = await failureOf(code, address, this.#port);
+    const failed = await failureOf(this.#runtime, code, address, this.#port);
     if (this.#isOver) return;
     this.#attempts.delete(attempt);
     if (this.#failure === undefined || certainty[failed.kind] >= certainty[this.#failure.kind])
@@ -124,7 +126,7 @@ export class BunDial {
 
   /** Calls `failed` from the event loop, so that nobody catches its exceptions. They are bugs, and must end the process. */
   #reportFailure({ reason, kind }: Failed): void {
-    this.#clock.soon(() => {
+    this.#runtime.clock.soon(() => {
       if (this.#isOver) return;
       this.#isOver = true;
       this.#failed(reason, kind);
@@ -132,22 +134,10 @@ export class BunDial {
   }
 }
 
-/** Returns the socket of Bun inside a socket of node:net. The types of node:net do not mention it. */
-function rawSocketOf(
-  attempt: NodeSocket,
-): RawSocket<BunSocket> & { reload(to: { socket: RawHandler<BunSocket> }): void } {
-  const handle: unknown = (attempt as { _handle?: unknown })._handle;
-  assert(
-    typeof handle === "object" && handle !== null && "reload" in handle,
-    "a socket of node:net holds one of Bun's",
-  );
-  return handle as ReturnType<typeof rawSocketOf>;
-}
-
-async function failureOf(code: string, address: string, port: number): Promise<Failed> {
+async function failureOf(runtime: DialRuntime, code: string, address: string, port: number): Promise<Failed> {
   if (code !== "ECONNREFUSED")
     return { reason: whyUnreachable(code), kind: code === "ECONNRESET" ? "reset" : "unreachable" };
-  const cause = await noRouteTo(address, port);
+  const cause = await runtime.noRouteTo?.(address, port);
   return { reason: whyUnreachable(cause ?? code), kind: cause === undefined ? "refused" : "unreachable" };
 }
 
@@ -155,30 +145,6 @@ function whyUnknown(code: string): string {
   if (code === "ENOTFOUND" || code === "ENODATA") return "the host is unknown";
   if (code === "ETOOMANYLOOKUPS") return "too many lookups of host names are under way";
   return `the lookup of the host's name failed (${code}); check the name and this machine's resolver`;
-}
-
-/**
- * Returns the error code when this machine has no route to the host, else undefined.
- *
- * Bun reports ECONNREFUSED also when there is no route. So this check connects a UDP socket: this sends nothing, but
- * fails without a route.
- *
- * For a silent host in the same network segment there is a route. The system gives up on such a host after three
- * seconds, and our attempts end earlier. `address` must not be a name, because Bun would look up a name on the event
- * loop.
- */
-async function noRouteTo(address: string, port: number): Promise<string | undefined> {
-  try {
-    const probe = await Bun.udpSocket({
-      hostname: address.includes(":") ? "::" : "0.0.0.0",
-      connect: { hostname: address, port },
-      socket: {},
-    });
-    probe.close();
-    return undefined;
-  } catch (error) {
-    return String(codeOf(error) ?? error);
-  }
 }
 
 function whyUnreachable(code: string): string {
