@@ -231,8 +231,8 @@ const { applyCommand, continueCommand, applyConfiguration, applyNoop, writePage 
 const pageBytes = 120;
 
 StateMachine.prototype.writePage = function (this: StateMachine, output, read, limits): void {
-  const bytesMax = limits.bytesMax === Number.POSITIVE_INFINITY ? limits.bytesMax : pageBytes;
-  writePage.call(this, output, read, { ...limits, bytesMax });
+  const isSmall = watcher !== undefined && limits.bytesMax !== Number.POSITIVE_INFINITY;
+  writePage.call(this, output, read, isSmall ? { ...limits, bytesMax: pageBytes } : limits);
 };
 
 const { beginInstall } = Driver.prototype;
