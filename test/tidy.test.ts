@@ -142,13 +142,15 @@ test("every exported name is used or is public", async () => {
   const testSources = await Promise.all(
     [...new Glob("test/**/*.ts").scanSync(".")].map((file) => Bun.file(file).text()),
   );
-  const all = [...sources.values(), ...testSources].join("\n");
+  const counts = new Map<string, number>();
+  for (const source of [...sources.values(), ...testSources])
+    for (const word of source.match(/\w+/g) ?? []) counts.set(word, (counts.get(word) ?? 0) + 1);
   const unused: string[] = [];
   for (const file of files)
     for (const [, name] of sources
       .get(file)!
       .matchAll(/^export (?:abstract )?(?:class|function\*?|const|type|interface) (\w+)/gm))
-      if (all.split(new RegExp(`\\b${name}\\b`)).length < 3) unused.push(`${file}: ${name}`);
+      if (counts.get(name!)! < 2) unused.push(`${file}: ${name}`);
   expect(unused).toEqual([]);
 });
 
