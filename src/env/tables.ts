@@ -14,6 +14,11 @@ export interface Tables {
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
 export const pageBlockBytes = 4056;
 
+/** Returns the size of the largest block that takes at most `fileBytes` of the file. Each further page costs 4 bytes. */
+export function blockBytesIn(fileBytes: number): number {
+  return fileBytes - (4096 - pageBlockBytes) - 4 * (Math.ceil(fileBytes / 4096) - 1);
+}
+
 /**
  * Builds a file. The name of the file is durable only after `Disk.syncFolder`. After a call has thrown an exception,
  * only `abandon` may follow.

@@ -14,13 +14,12 @@
  */
 import type { DiskLock } from "../env/disk.ts";
 import { assert } from "../lib/assert.ts";
-import { type Bytes, compareBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { lockPath } from "./folder-names.ts";
 import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
 import type { InstallState } from "./install/install-messages.ts";
-import { type Applied, filesOf } from "./manifest.ts";
+import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
 import { type IteratorOptions, type LevelDBOptions, type ReadOptions, Snapshot, viewOf } from "./options.ts";
 import { approximateSize, propertyOf, type Range } from "./properties.ts";
@@ -38,25 +37,12 @@ import { View } from "./read/view.ts";
 import type { KeyRecord } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
-import {
-  createStore,
-  RunFolder,
-  removeStore,
-  type StoreEnv,
-  storeExists,
-  takeLock,
-} from "./run/run-folder.ts";
+import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
+import { type Settings, settingsOf } from "./settings.ts";
+import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-const mebibyte = 1024 * 1024;
-const defaults = {
-  memtableBytesMax: 16 * mebibyte,
-  cacheBytesMax: 8 * mebibyte,
-};
-const tableBytesMost = 8 * mebibyte;
-const tablesPerMemtable = 8;
-const defaultRunsMax = 16;
 /**
  * Largest number of sealed memtables: they take no more writes, and wait until the worker has stored them. Another
  * memtable takes the writes.
@@ -90,54 +76,37 @@ export class LevelDB {
    * Opens the store in `folder` and locks the folder. All content of a store that was just opened is durable.
    *
    * Throws NOT_FOUND if the store does not exist and `createIfMissing` is false, EXISTS if it exists and
-   * `errorIfExists` is true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be damaged, and
-   * FORMAT if a file has an unknown format. After an error the store in the folder is unchanged.
+   * `errorIfExists` is true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be damaged,
+   * FORMAT if a file has an unknown format or belongs to Google's LevelDB, and INVALID_ARGUMENT for a wrong option.
+   * After an error the store in the folder is unchanged.
    */
   static open(env: StoreEnv, folder: string, options: LevelDBOptions = {}): LevelDB {
-    const exists = storeExists(env.disk, folder);
-    if (!exists && options.createIfMissing !== true)
-      throw new KvraftError(
-        "NOT_FOUND",
-        `Cannot open "${folder}": the database does not exist (createIfMissing is false)`,
-      );
-    if (exists && options.errorIfExists === true)
-      throw new KvraftError("EXISTS", `Cannot open "${folder}": the database exists (errorIfExists is true)`);
-    env.disk.createFolder(folder);
-    const lock = takeLock(env, folder);
-    try {
-      if (!storeExists(env.disk, folder)) createStore(env.disk, folder);
-      return new LevelDB(env, folder, lock, options);
-    } catch (error) {
-      lock.release();
-      throw error;
-    }
+    const settings = settingsOf(options);
+    return openFolder(env, folder, options, (lock) => new LevelDB(env, folder, lock, options, settings));
   }
 
   /**
    * Removes all files of the store in `folder`, and keeps the folder and other files. Does nothing if the folder is
-   * empty or missing. Throws LOCKED if the store is open.
+   * empty or missing. Throws LOCKED if the store is open, and FORMAT for a folder of Google's LevelDB.
    */
   static destroy(env: StoreEnv, folder: string): void {
-    if (env.disk.list(folder).length === 0) return;
-    const lock = takeLock(env, folder);
-    try {
-      removeStore(env.disk, folder);
-    } finally {
-      lock.release();
-    }
-    env.disk.remove(lockPath(folder));
+    destroyFolder(env, folder);
   }
 
-  private constructor(env: StoreEnv, folder: string, lock: DiskLock, options: LevelDBOptions) {
-    const { memtableBytesMax, cacheBytesMax } = { ...defaults, ...options };
+  private constructor(
+    env: StoreEnv,
+    folder: string,
+    lock: DiskLock,
+    options: LevelDBOptions,
+    settings: Settings,
+  ) {
+    const { memtableBytesMax, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
     this.#memtableBytesMax = memtableBytesMax;
     const { versioned, dropped } = options;
     this.#retention = { versioned, dropped };
     this.#autoFlush = options.autoFlush ?? false;
-    this.#runsMax = options.runsMax ?? defaultRunsMax;
-    assert(memtableBytesMax >= 0, "memtableBytesMax is not negative");
-    assert(this.#runsMax >= 1, "runsMax is at least 1");
+    this.#runsMax = settings.runsMax;
     // The pool keeps the memory of released memtables for new ones. Its limit is the size of all memtables that can
     // exist at once. Without the pool, the garbage collector would have to free tens of MiB. That would block the event
     // loop for several ms.
@@ -148,10 +117,10 @@ export class LevelDB {
     this.#upkeep = new UpkeepThread(env, (unneeded) => RunFolder.open(env, folder, cache, report, unneeded), {
       folder,
       report,
-      tableBytesMax: options.tableBytesMax ?? Math.min(memtableBytesMax / tablesPerMemtable, tableBytesMost),
-      runsMax: this.#runsMax,
+      ...forWorker,
       versioned,
       dropped,
+      flushed: options.flushed,
       failed: options.failed ?? (() => {}),
     });
     this.#sequence = this.#upkeep.runs.manifest.sequence;
@@ -294,10 +263,10 @@ export class LevelDB {
    */
   write(batch: WriteBatch, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);
-    for (const operation of batch.operations()) {
-      if (operation.kind === "put") this.#memtable.put(operation.key, operation.value, sequence);
-      else this.#memtable.delete(operation.key, sequence);
-    }
+    batch.iterate({
+      put: (key, value) => this.#memtable.put(key, value, sequence),
+      delete: (key) => this.#memtable.delete(key, sequence),
+    });
     if (this.#autoFlush) this.#endWrite();
   }
 
@@ -312,8 +281,8 @@ export class LevelDB {
     const sequence = this.#sequenceOf(options);
     const view = viewOf(options)?.share() ?? this.#takeView();
     const range = sequence < view.sequence ? this.#retention.versioned : undefined;
-    const { showsDeletions = false, reusesMemory = false } = options ?? {};
-    const what = { sequence, range, showsDeletions, reusesMemory };
+    const { showsDeletions = false, reusesMemory = false, fillCache = false } = options ?? {};
+    const what = { sequence, range, showsDeletions, reusesMemory, fillCache };
     const iterator = new MergingIterator(view, what, (closed) => this.#readers.delete(closed));
     this.#readers.add(iterator);
     return iterator;
@@ -384,19 +353,32 @@ export class LevelDB {
   }
 
   /**
-   * Merges all runs into one run, without the data that no read needs. Blocks the thread until that is done. Does
-   * nothing if no file can hold keys from `begin` to `end` (both included; undefined means no limit). With `autoFlush`
+   * Merges the rows from `begin` to `end` (both included; undefined means no limit) into one run, without the data that
+   * no read needs. Files outside of the range stay as they are. Blocks the thread until that is done. With `autoFlush`
    * it flushes first; otherwise it leaves out the writes that are only in memory. Throws as `flush` does.
    */
   compactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
     if (this.#autoFlush) this.flush(this.applied);
-    const isTouched = filesOf(this.#upkeep.runs.manifest).some(
-      ({ smallest, largest }) =>
-        (begin === undefined || compareBytes(largest, begin) >= 0) &&
-        (end === undefined || compareBytes(smallest, end) <= 0),
-    );
-    if (isTouched) this.#upkeep.compact();
+    this.beginCompactRange(begin, end);
+    this.#upkeep.finishCompactions();
+  }
+
+  /** Begins the work of `compactRange` for the files and the sealed memtables, and returns at once. */
+  beginCompactRange(begin?: Bytes, end?: Bytes): void {
+    this.#checkOpen();
+    if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
+    this.#upkeep.beginCompaction({ begin: begin && copyBytes(begin), end: end && copyBytes(end) });
+  }
+
+  /** Whether work of `beginCompactRange` is left. False if the worker has failed (see `failure`). */
+  get isCompacting(): boolean {
+    return this.#upkeep.isCompacting;
+  }
+
+  /** Blocks the thread until the worker reports progress, for at most `ms`. Throws the error of a failed worker. */
+  pause(ms: number): void {
+    this.#upkeep.pause(ms);
   }
 
   /**
@@ -548,7 +530,7 @@ export class LevelDB {
       const version = versionIn(memtable, key, stamp, sequence);
       if (version !== undefined) yield version;
     }
-    yield* versionsIn(view?.runs ?? this.#upkeep.runs.runs, key, sequence);
+    yield* versionsIn(view?.runs ?? this.#upkeep.runs.runs, key, sequence, options?.fillCache);
   }
 
   /**

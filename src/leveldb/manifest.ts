@@ -4,22 +4,25 @@
  *
  *     manifest = magic[8] format:u16 length:u32 checksum:u32 body[length]
  *     magic    = "kvraftMF"
- *     format   = 3, or 4 if a file has aging rows
+ *     format   = 5 if a file is packed or the store was repaired; else 4 if a file has aging rows; else 3
  *     checksum = CRC-32 of magic, format, length and body, seeded with 0x6d616e66
  *     body     = nextNumber:varint sequence:varint appliedIndex:varint appliedTerm:varint historyFloor:varint
  *                logStartIndex:varint logStartTerm:varint
  *                runCount:varint run[runCount], newest first
  *                mergeCount:varint merge[mergeCount]
+ *                [isRepaired:u8], only in format 5
  *     run      = id:varint partCount:varint part[partCount], ascending by key
  *     part     = file isCut:u8 [from:bytes]
  *     file     = number:varint rows:varint bytes:varint blocks:varint checksum:u32 smallest:bytes largest:bytes
- *                [agingCount:varint (floor:varint bytes:varint)[agingCount]], only in format 4
+ *                [agingCount:varint (floor:varint bytes:varint)[agingCount]], from format 4 on
+ *                [isPacked:u8], only in format 5
  *     merge    = inputCount:varint id:varint[inputCount] output:varint isBottom:u8
  *
  * `isCut` is 1 if `from` is present, and 0 otherwise. The types below explain the other fields.
  *
  * Aging rows are rows that become garbage later, when the history floor rises (run/aging.ts). Only a store with history
- * has them. Version 0.2.0 knows only format 3, so it can still open a store without history.
+ * has them. Version 0.2.0 knows only format 3, so it can still open a store without history. Version 0.3.0 knows formats 3
+ * and 4. No server writes format 5.
  *
  * Magic, format, length and checksum have the same place in every format. So a program can tell a file of a newer
  * format from a damaged file. Example: a new store without runs (next number 1, everything else 0):
@@ -57,6 +60,8 @@ export interface TableFile {
   readonly largest: Bytes;
   /** The rows that become garbage when the history floor rises. */
   readonly aging: readonly AgingBytes[];
+  /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
+  readonly isPacked?: true;
 }
 
 /**
@@ -107,6 +112,8 @@ export interface Manifest {
   /** All runs, newest first. */
   readonly runs: readonly RunState[];
   readonly merges: readonly MergeState[];
+  /** Present for ever after a repair has changed the store. The store may then lack writes from before `applied`. */
+  readonly isRepaired?: true;
 }
 
 export const emptyManifest: Manifest = {
@@ -121,6 +128,7 @@ export const emptyManifest: Manifest = {
 
 const plainFormat = 3;
 const agingFormat = 4;
+const flagsFormat = 5;
 const checksumSeed = 0x6d616e66;
 const magic = new Uint8Array([0x6b, 0x76, 0x72, 0x61, 0x66, 0x74, 0x4d, 0x46]);
 const checksumOffset = 14;
@@ -152,9 +160,9 @@ export function writeManifest(disk: Disk, folder: string, manifest: Manifest): v
 
 export function encodeManifest(manifest: Manifest): Bytes {
   const writer = new ByteWriter(256);
-  const hasAging = filesOf(manifest).some(({ aging }) => aging.length > 0);
+  const format = formatOf(manifest);
   writer.raw(magic);
-  writer.u16(hasAging ? agingFormat : plainFormat);
+  writer.u16(format);
   const lengthOffset = writer.skip(4);
   writer.skip(4);
   writer.varint(manifest.nextNumber);
@@ -165,7 +173,7 @@ export function encodeManifest(manifest: Manifest): Bytes {
   writer.varint(manifest.logStart.index);
   writer.varint(manifest.logStart.term);
   writer.varint(manifest.runs.length);
-  for (const run of manifest.runs) encodeRun(writer, run, hasAging);
+  for (const run of manifest.runs) encodeRun(writer, run, format);
   writer.varint(manifest.merges.length);
   for (const { inputs, output, isBottom } of manifest.merges) {
     writer.varint(inputs.length);
@@ -173,12 +181,20 @@ export function encodeManifest(manifest: Manifest): Bytes {
     writer.varint(output);
     writer.u8(isBottom ? 1 : 0);
   }
+  if (format >= flagsFormat) writer.u8(manifest.isRepaired === true ? 1 : 0);
   writer.setU32(lengthOffset, writer.length - headerBytes);
   writer.setU32(checksumOffset, checksumOf(writer.view()));
   return writer.take();
 }
 
-function encodeRun(writer: ByteWriter, { id, parts }: RunState, hasAging: boolean): void {
+/** Returns the oldest format that can describe the store, so that as many versions as possible can open the store. */
+function formatOf(manifest: Manifest): number {
+  const files = filesOf(manifest);
+  if (manifest.isRepaired === true || files.some(({ isPacked }) => isPacked)) return flagsFormat;
+  return files.some(({ aging }) => aging.length > 0) ? agingFormat : plainFormat;
+}
+
+function encodeRun(writer: ByteWriter, { id, parts }: RunState, format: number): void {
   writer.varint(id);
   writer.varint(parts.length);
   for (const { file, from } of parts) {
@@ -189,7 +205,8 @@ function encodeRun(writer: ByteWriter, { id, parts }: RunState, hasAging: boolea
     writer.u32(file.checksum);
     writer.bytes(file.smallest);
     writer.bytes(file.largest);
-    if (hasAging) encodeAging(writer, file.aging);
+    if (format >= agingFormat) encodeAging(writer, file.aging);
+    if (format >= flagsFormat) writer.u8(file.isPacked === true ? 1 : 0);
     writer.u8(from === undefined ? 0 : 1);
     if (from !== undefined) writer.bytes(from);
   }
@@ -217,34 +234,44 @@ export function decodeManifest(bytes: Bytes, path: string): Manifest {
   if (length !== reader.remaining)
     throw new DecodeError(`${reader.remaining} bytes follow its header, which names ${length}`);
   if (checksum !== checksumOf(bytes)) throw new DecodeError("its checksum does not match");
-  if (format !== plainFormat && format !== agingFormat)
+  if (format < plainFormat || format > flagsFormat)
     throw new KvraftError(
       "FORMAT",
-      `Cannot read "${path}": it has format ${format}, this program knows formats ${plainFormat} and ${agingFormat}; ` +
+      `Cannot read "${path}": it has format ${format}, this program knows formats ${plainFormat} to ${flagsFormat}; ` +
         "use the version of kvraft that wrote it",
     );
-  return decodeBody(reader, format === agingFormat);
+  return decodeBody(reader, format);
 }
 
-function decodeBody(reader: ByteReader, hasAging: boolean): Manifest {
+function decodeBody(reader: ByteReader, format: number): Manifest {
   const nextNumber = reader.varint();
   const sequence = reader.varint();
   const applied = { index: reader.varint(), term: reader.varint() };
   const historyFloor = reader.varint();
   const logStart = { index: reader.varint(), term: reader.varint() };
   const runs: RunState[] = [];
-  for (let count = reader.varint(); count > 0; count--) runs.push(decodeRun(reader, hasAging));
+  for (let count = reader.varint(); count > 0; count--) runs.push(decodeRun(reader, format));
   const merges: MergeState[] = [];
   for (let count = reader.varint(); count > 0; count--) merges.push(decodeMerge(reader));
+  const isRepaired = format >= flagsFormat && reader.u8() !== 0;
   reader.end();
-  return { nextNumber, sequence, applied, historyFloor, logStart, runs, merges };
+  return {
+    nextNumber,
+    sequence,
+    applied,
+    historyFloor,
+    logStart,
+    runs,
+    merges,
+    ...(isRepaired && { isRepaired }),
+  };
 }
 
-function decodeRun(reader: ByteReader, hasAging: boolean): RunState {
+function decodeRun(reader: ByteReader, format: number): RunState {
   const id = reader.varint();
   const parts: RunPart[] = [];
   for (let count = reader.varint(); count > 0; count--) {
-    const file = {
+    const file: TableFile = {
       number: reader.varint(),
       rows: reader.varint(),
       bytes: reader.varint(),
@@ -252,7 +279,8 @@ function decodeRun(reader: ByteReader, hasAging: boolean): RunState {
       checksum: reader.u32(),
       smallest: reader.bytes(),
       largest: reader.bytes(),
-      aging: hasAging ? decodeAging(reader) : [],
+      aging: format >= agingFormat ? decodeAging(reader) : [],
+      ...(format >= flagsFormat && reader.u8() !== 0 && { isPacked: true }),
     };
     parts.push({ file, from: reader.u8() === 0 ? undefined : reader.bytes() });
   }

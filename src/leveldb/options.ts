@@ -2,6 +2,7 @@ import { assert } from "../lib/assert.ts";
 import type { KvraftError } from "../lib/error.ts";
 import type { View } from "./read/view.ts";
 import type { DroppedRows, VersionedRange } from "./retention.ts";
+import type { Compression } from "./run/table-layout.ts";
 
 export interface LevelDBOptions {
   /** Creates the store if it does not exist. Default: false. */
@@ -9,11 +10,35 @@ export interface LevelDBOptions {
   /** Throws EXISTS if the store exists. Default: false. */
   readonly errorIfExists?: boolean;
   /**
+   * Whether `open` reads and checks every row, so that it finds damage at once. Otherwise the read that needs a damaged
+   * block finds the damage. Default: false.
+   */
+  readonly paranoidChecks?: boolean | undefined;
+  /**
+   * Whether a store may be opened that a repair has changed. Such a store may lack writes from before `applied`, so a
+   * member of a cluster must never use it. Default: false.
+   */
+  readonly acceptsRepaired?: boolean;
+  /** How the blocks of new files are made smaller. The store reads files of all kinds. Default: "none". */
+  readonly compression?: Compression | undefined;
+  /** The level of zstd, from 1 (fastest) to 22 (smallest). Default: 1. */
+  readonly compressionLevel?: number | undefined;
+  /**
+   * Size of a block in new files, in bytes after compression, from 1 KiB to 1 MiB. A read of one key reads one block.
+   * Powers of two waste the least space. Default: 4 KiB.
+   */
+  readonly blockBytes?: number | undefined;
+  /**
+   * Size of the Bloom filter of new files, in bits for each key, from 0 (no filter) to 64. Default: 10, with which a
+   * file is searched in vain for about 1 % of the keys that it lacks.
+   */
+  readonly filterBitsPerKey?: number | undefined;
+  /**
    * Size of the memtable (the newest writes, in memory) at which `isFull` becomes true, in bytes. Default: 16 MiB.
    */
-  readonly memtableBytesMax?: number;
+  readonly memtableBytesMax?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
-  readonly cacheBytesMax?: number;
+  readonly cacheBytesMax?: number | undefined;
   /**
    * When a new file has this many bytes, the store completes it and continues in the next file. For large amounts of
    * data the store uses a higher limit, so that there are not too many files.
@@ -21,12 +46,12 @@ export interface LevelDBOptions {
    * A merge writes one file at a time, and removes old files as soon as all their rows are copied. So it needs temporary
    * disk space for only a few files. Default: an eighth of `memtableBytesMax`, but at most 8 MiB.
    */
-  readonly tableBytesMax?: number;
+  readonly tableBytesMax?: number | undefined;
   /**
    * Wanted number of runs (sorted sets of rows on disk). If there are more, the worker merges some of them, because a
    * read may have to search every run. Default: 16.
    */
-  readonly runsMax?: number;
+  readonly runsMax?: number | undefined;
   /**
    * The keys that can be read in the past. Their old versions stay while a read at the history floor (the oldest
    * sequence number that can be read) or above can see them. `raiseHistoryFloor` raises the floor. Default: no keys, and
@@ -47,6 +72,8 @@ export interface LevelDBOptions {
    * store them. A crash loses the writes since the last flush. Default: false.
    */
   readonly autoFlush?: boolean;
+  /** Called each time a sealed memtable has become durable, after `applied` has changed. */
+  readonly flushed?: () => void;
   /** Called with each message for the operator. A message is one line. */
   readonly report?: (line: string) => void;
   /**
@@ -65,6 +92,10 @@ export interface ReadOptions {
    * iterator shows only the keys of the range `versioned`, and a read of another key throws COMPACTED.
    */
   readonly sequence?: number;
+  /** Whether blocks that are read from files go into the cache. Default: true for one key, false for an iterator. */
+  readonly fillCache?: boolean | undefined;
+  /** Has no effect, because the store checks the checksum of every block that it reads from a file. */
+  readonly verifyChecksums?: boolean | undefined;
 }
 
 export interface IteratorOptions extends ReadOptions {

@@ -1,57 +1,114 @@
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
-
-export type Operation =
-  | { readonly kind: "put"; readonly key: Bytes; readonly value: Bytes }
-  | { readonly kind: "delete"; readonly key: Bytes };
-
 /**
- * Estimated size of one operation without its key and value, in bytes: its kind and two lengths. LevelDB estimates in
- * the same way.
+ * A batch keeps its operations in one buffer:
+ *
+ *     batch     = operation*
+ *     operation = 1 key:bytes value:bytes (a put) | 0 key:bytes (a deletion)
+ *
+ * Example: a put of "k" with the value "hi", and then a deletion of "k": `01 01 6B 02 68 69  00 01 6B`.
  */
-const operationOverheadBytes = 3;
+import type { Bytes } from "../lib/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+
+/** Receives the operations of a batch. Keys and values are valid until the batch changes, and must not be changed. */
+export interface BatchHandler {
+  put(key: Bytes, value: Bytes): void;
+  delete(key: Bytes): void;
+}
+
+const [deleteKind, putKind] = [0, 1];
+const utf8Write = Buffer.prototype.utf8Write;
 
 /**
- * Operations that a store applies together, in order, with one sequence number. The batch refers to keys and values and
- * does not copy them, so the caller must not change them until the batch is written.
+ * Operations that a store applies together, in order, with one sequence number. The batch copies keys and values, so the
+ * caller may use their memory again at once. A string stands for its UTF-8 bytes. For any other type a call throws
+ * INVALID_ARGUMENT, and leaves the batch unchanged.
  */
 export class WriteBatch {
-  #operations: Operation[] = [];
-  #approximateSize = 0;
+  readonly #writer = new ByteWriter();
+  #count = 0;
 
+  /** Makes a batch from a copy of the result of `encoded`. Throws DecodeError if the bytes are not a batch. */
+  static decode(bytes: Bytes): WriteBatch {
+    const batch = new WriteBatch();
+    readOperations(bytes, batch);
+    return batch;
+  }
+
+  /** Number of operations. */
   get count(): number {
-    return this.#operations.length;
+    return this.#count;
   }
 
-  /** Approximate size of all operations in bytes. */
+  /** Size of all operations in bytes: their keys and values, and a few bytes for each. */
   get approximateSize(): number {
-    return this.#approximateSize;
+    return this.#writer.length;
   }
 
-  put(key: Bytes, value: Bytes): void {
-    this.#add({ kind: "put", key, value });
+  put(key: Bytes | string, value: Bytes | string): this {
+    checkType(key, "key");
+    checkType(value, "value");
+    this.#writer.u8(putKind);
+    this.#add(key);
+    this.#add(value);
+    this.#count++;
+    return this;
   }
 
-  delete(key: Bytes): void {
-    this.#add({ kind: "delete", key });
+  delete(key: Bytes | string): this {
+    checkType(key, "key");
+    this.#writer.u8(deleteKind);
+    this.#add(key);
+    this.#count++;
+    return this;
   }
 
   clear(): void {
-    this.#operations = [];
-    this.#approximateSize = 0;
+    this.#writer.clear();
+    this.#count = 0;
   }
 
   /** Adds the operations of `other` after those of this batch. A batch may be appended to itself. */
   append(other: WriteBatch): void {
-    for (const operation of [...other.#operations]) this.#add(operation);
+    this.#writer.raw(other.encoded());
+    this.#count += other.#count;
   }
 
-  operations(): readonly Operation[] {
-    return this.#operations;
+  /** Passes each operation to the handler, in order. */
+  iterate(handler: BatchHandler): void {
+    readOperations(this.encoded(), handler);
   }
 
-  #add(operation: Operation): void {
-    const value = operation.kind === "put" ? operation.value : emptyBytes;
-    this.#operations.push(operation);
-    this.#approximateSize += operationOverheadBytes + operation.key.length + value.length;
+  /** Returns the bytes of the batch without a copy. They are valid until the batch changes. */
+  encoded(): Bytes {
+    return this.#writer.view();
+  }
+
+  #add(content: Bytes | string): void {
+    const writer = this.#writer;
+    if (typeof content !== "string") return writer.bytes(content);
+    const length = Buffer.byteLength(content);
+    writer.varint(length);
+    const at = writer.skip(length);
+    utf8Write.call(writer.memory as Buffer, content, at, length);
+  }
+}
+
+function checkType(content: unknown, name: string): void {
+  if (typeof content === "string" || content instanceof Uint8Array) return;
+  const found = content === null || content === undefined ? String(content) : `of the type ${typeof content}`;
+  throw new KvraftError(
+    "INVALID_ARGUMENT",
+    `Cannot use the ${name}: it is ${found}, and must be a string or a Uint8Array`,
+  );
+}
+
+function readOperations(bytes: Bytes, handler: BatchHandler): void {
+  const reader = new ByteReader(bytes);
+  while (reader.remaining > 0) {
+    const kind = reader.u8();
+    if (kind === putKind) handler.put(reader.bytes(), reader.bytes());
+    else if (kind === deleteKind) handler.delete(reader.bytes());
+    else throw new DecodeError(`a batch has an operation of the unknown kind ${kind}`);
   }
 }

@@ -121,6 +121,10 @@ export class StoreWalk {
       cacheBytesMax: pick([0, 10_000, 1_000_000]),
       tableBytesMax: pick([50, 300, 5000]),
       runsMax: int(1, 6),
+      compression: pick(["none", "prefixes", "zstd"] as const),
+      blockBytes: pick([1024, 4096, 4096, 16_384]),
+      filterBitsPerKey: pick([0, 1, 10, 10]),
+      paranoidChecks: true,
       versioned: this.#versioned,
       report: (line) => this.lines.push(line),
     };
@@ -148,6 +152,7 @@ export class StoreWalk {
       if (value === undefined) batch.delete(key);
       else batch.put(key, value);
       this.#model.add(key, sequence, value);
+      value?.fill(0xee);
     }
     this.#store.write(batch, sequence);
   }
@@ -307,8 +312,11 @@ export class StoreWalk {
   }
 
   #compact(): void {
-    const isWhole = this.#prng.chance(1, 2);
-    this.#store.compactRange(isWhole ? undefined : this.#key(), isWhole ? undefined : this.#key());
+    const [begin, end] = [this.#key(), this.#key()].sort(compareBytes);
+    this.#store[this.#prng.pick(["compactRange", "beginCompactRange"] as const)](
+      this.#prng.pick([begin, begin, undefined]),
+      this.#prng.pick([end, end, undefined]),
+    );
   }
 
   #present(applied: number): Flushed {

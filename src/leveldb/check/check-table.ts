@@ -7,9 +7,10 @@ import { type Finding, problemOf } from "../../lib/examination.ts";
 import { hashRange } from "../key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { decodeRecord } from "../record.ts";
-import { checkBlock, checksumBytes, RowBlock, RowPointer } from "../run/block.ts";
+import { checkBlock, checksumBytes, RowPointer } from "../run/block.ts";
 import { BlockIndex, sharedBytesOf } from "../run/block-index.ts";
 import { mayContain } from "../run/bloom-filter.ts";
+import { rowsOf } from "../run/packed-block.ts";
 import { printableKey } from "../run/table.ts";
 import { chainSeed, decodeFooter, metaBlocks, type TableFooter } from "../run/table-footer.ts";
 
@@ -205,7 +206,7 @@ class TableCheck {
   #blockOfRows(number: number, bytes: Bytes): void {
     this.#addToChain(bytes);
     try {
-      const block = new RowBlock(bytes);
+      const block = rowsOf(bytes);
       for (let row = 0; row < block.count; row++) {
         this.#pointer.load(block, row);
         this.#row(number);

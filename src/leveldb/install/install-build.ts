@@ -3,6 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import type { DroppedRows } from "../retention.ts";
 import { type BuiltFile, RunWriter } from "../run/run-writer.ts";
+import type { TableLayout } from "../run/table-layout.ts";
 import type { InstallReport, InstallState } from "./install-messages.ts";
 import { oldestIsTombstone, type PreviousRow, RowChunk } from "./row-chunk.ts";
 
@@ -26,6 +27,7 @@ export interface InstallBuildOptions {
   readonly tableBytesMax: number;
   readonly nextNumber: () => number;
   readonly dropped: DroppedRows | undefined;
+  readonly layout: TableLayout;
   readonly send: (report: InstallReport) => void;
 }
 
@@ -56,11 +58,12 @@ export class InstallBuild {
     this.install = options.install;
     this.#env = env;
     this.#options = options;
-    const { folder, nextNumber, dropped, install, send } = options;
+    const { folder, nextNumber, dropped, layout, install, send } = options;
     this.#writer = new RunWriter(env, {
       folder,
       nextNumber,
       dropped,
+      layout,
       built: (file) => {
         this.#filesBytes += file.bytes;
         send({ step: "built", install, file });

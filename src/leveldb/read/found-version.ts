@@ -82,10 +82,11 @@ export function* versionsIn(
   runs: readonly Run[],
   key: Bytes,
   sequence: number,
+  fillCache = true,
 ): IterableIterator<FoundVersion> {
   const hash = hashKey(key);
   for (const run of runs) {
-    const version = run.get(key, hash, sequence);
+    const version = run.get(key, hash, sequence, fillCache);
     if (version !== undefined) yield version;
   }
 }

@@ -14,6 +14,7 @@ export interface ShownState {
   readonly showsDeletions: boolean;
   /** Whether the memory of keys and values is used again after `close`. */
   readonly reusesMemory: boolean;
+  readonly fillCache: boolean;
 }
 
 /**
@@ -49,6 +50,7 @@ export class MergingIterator {
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
   readonly #row = new ShownRow();
   readonly #memory: ScanMemory | undefined;
+  #failure: KvraftError | undefined;
 
   /**
    * Shows the state of the store that `view` keeps, without versions above `sequence`, and without keys outside of
@@ -56,7 +58,7 @@ export class MergingIterator {
    */
   constructor(
     view: View,
-    { sequence, range, showsDeletions, reusesMemory }: ShownState,
+    { sequence, range, showsDeletions, reusesMemory, fillCache }: ShownState,
     closed: (iterator: MergingIterator) => void,
   ) {
     this.#range = range;
@@ -64,7 +66,7 @@ export class MergingIterator {
     this.#showsDeletions = showsDeletions;
     this.#closed = closed;
     if (reusesMemory) this.#memory = new ScanMemory();
-    this.#cursors = view.cursors(sequence, this.#memory?.take);
+    this.#cursors = view.cursors(sequence, this.#memory?.take, fillCache);
   }
 
   /** Whether the iterator stands on a key. */
@@ -72,29 +74,32 @@ export class MergingIterator {
     return this.#current !== undefined;
   }
 
+  /**
+   * Returns the error of the move that has failed, or undefined. A move throws if it cannot read a file. The iterator is
+   * then invalid until a seek succeeds, and so it never skips a damaged part silently.
+   */
+  status(): KvraftError | undefined {
+    return this.#failure;
+  }
+
   /** Moves to the first key. */
   seekToFirst(): void {
     const start = this.#range?.start;
     if (start !== undefined) return this.seek(start);
-    for (const cursor of this.#openCursors()) cursor.seekToFirst();
-    this.#findShownKey(1);
+    this.#seekAll(1, (cursor) => cursor.seekToFirst());
   }
 
   /** Moves to the last key. */
   seekToLast(): void {
     const end = this.#range?.end;
-    for (const cursor of this.#openCursors())
-      if (end === undefined) cursor.seekToLast();
-      else cursor.seekBefore(end);
-    this.#findShownKey(-1);
+    this.#seekAll(-1, (cursor) => (end === undefined ? cursor.seekToLast() : cursor.seekBefore(end)));
   }
 
   /** Moves to the first key at or after `target`. */
   seek(target: Bytes): void {
     const start = this.#range?.start;
     const first = start !== undefined && compareBytes(target, start) < 0 ? start : target;
-    for (const cursor of this.#openCursors()) cursor.seek(first);
-    this.#findShownKey(1);
+    this.#seekAll(1, (cursor) => cursor.seek(first));
   }
 
   /**
@@ -102,24 +107,12 @@ export class MergingIterator {
    * `value`.
    */
   next(): void {
-    const current = this.#validCursor();
-    if (this.#direction === -1) {
-      const key = current.key;
-      for (const cursor of this.#openCursors()) if (cursor !== current) cursor.seekAfter(key);
-      current.next();
-      this.#findShownKey(1);
-    } else this.#step(current, 1);
+    this.#move(1);
   }
 
   /** Moves to the previous key; before the first key the iterator is invalid. */
   prev(): void {
-    const current = this.#validCursor();
-    if (this.#direction === 1) {
-      const key = current.key;
-      for (const cursor of this.#openCursors()) if (cursor !== current) cursor.seekBefore(key);
-      current.prev();
-      this.#findShownKey(-1);
-    } else this.#step(current, -1);
+    this.#move(-1);
   }
 
   /** The current key. The caller may keep it and must not change its bytes. */
@@ -194,6 +187,45 @@ export class MergingIterator {
       life = foldLife(life, { ...this.#life, sequence: cursor.sequence, isTombstone: cursor.isTombstone() });
     }
     return life;
+  }
+
+  #seekAll(direction: 1 | -1, seek: (cursor: Cursor) => void): void {
+    const cursors = this.#openCursors();
+    this.#failure = undefined;
+    try {
+      for (const cursor of cursors) seek(cursor);
+      this.#findShownKey(direction);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #move(direction: 1 | -1): void {
+    const current = this.#validCursor();
+    try {
+      if (direction === this.#direction) this.#step(current, direction);
+      else this.#turn(current, direction);
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  /** Only some cursors have moved, so another step could show an old version of a key. */
+  #fail(error: unknown): never {
+    this.#current = undefined;
+    if (error instanceof KvraftError) this.#failure = error;
+    throw error;
+  }
+
+  #turn(current: Cursor, direction: 1 | -1): void {
+    const { key } = current;
+    for (const cursor of this.#openCursors()) {
+      if (cursor === current) continue;
+      if (direction === 1) cursor.seekAfter(key);
+      else cursor.seekBefore(key);
+    }
+    this.#advance(current, direction);
+    this.#findShownKey(direction);
   }
 
   #step(current: Cursor, direction: 1 | -1): void {

@@ -54,10 +54,10 @@ export class View {
   }
 
   /** Returns one cursor for each memtable and each run, newest first. The cursors see no version above `sequence`. */
-  cursors(sequence: number, memoryFor?: MemoryFor): Cursor[] {
+  cursors(sequence: number, memoryFor?: MemoryFor, fillCache = false): Cursor[] {
     return [
       ...this.memory.map(({ memtable, stamp }) => new MemtableCursor(memtable, stamp, sequence)),
-      ...this.runs.map((run) => new RunCursor(run, sequence, memoryFor)),
+      ...this.runs.map((run) => new RunCursor(run, sequence, memoryFor, fillCache)),
     ];
   }
 

@@ -8,8 +8,8 @@ const blocksPerFileMax = 2 ** 24;
 
 /**
  * Keeps blocks of rows in memory after they were read and checked. The file number and the block number select a set of
- * four places. A new block replaces the oldest block of its set. A block with a very large row does not fit into one
- * page of its file, and is not kept.
+ * four places. A new block replaces the oldest block of its set. A block with a single row that is larger than a page is
+ * not kept. Other large blocks also push out blocks of other sets, so that the cache stays within its size.
  */
 export class BlockCache {
   readonly #sets: number;
@@ -17,9 +17,13 @@ export class BlockCache {
   readonly #blocks: (RowBlock | undefined)[];
   /** For each set of four places, the number (0 to 3) of the place that is replaced next. */
   readonly #next: Uint8Array;
-  #count = 0;
+  readonly #bytesMax: number;
+  #bytes = 0;
+  /** The place that is emptied next when the blocks take too much memory. */
+  #hand = 0;
 
   constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#sets = Math.floor(bytesMax / pageBlockBytes / ways);
     this.#keys = new Float64Array(this.#sets * ways);
     this.#blocks = new Array(this.#sets * ways).fill(undefined);
@@ -28,7 +32,7 @@ export class BlockCache {
 
   /** Approximate memory in use, in bytes. */
   get bytes(): number {
-    return this.#count * pageBlockBytes;
+    return this.#bytes;
   }
 
   get(file: number, block: number): RowBlock | undefined {
@@ -40,16 +44,35 @@ export class BlockCache {
   }
 
   add(file: number, block: number, rows: RowBlock): void {
-    if (this.#sets === 0 || rows.bytes.length > pageBlockBytes) return;
+    const bytes = memoryOf(rows);
+    if (this.#sets === 0 || bytes > (rows.count === 1 ? pageBlockBytes : this.#bytesMax)) return;
     const set = this.#setOf(file, block);
     const at = set * ways + this.#next[set]!;
     this.#next[set] = (this.#next[set]! + 1) % ways;
-    if (this.#blocks[at] === undefined) this.#count++;
+    this.#empty(at);
+    this.#bytes += bytes;
+    while (this.#bytes > this.#bytesMax) {
+      this.#empty(this.#hand);
+      this.#hand = (this.#hand + 1) % this.#blocks.length;
+    }
     this.#keys[at] = file * blocksPerFileMax + block;
     this.#blocks[at] = rows;
+  }
+
+  #empty(at: number): void {
+    const rows = this.#blocks[at];
+    if (rows === undefined) return;
+    this.#bytes -= memoryOf(rows);
+    this.#blocks[at] = undefined;
+    this.#keys[at] = -1;
   }
 
   #setOf(file: number, block: number): number {
     return ((Math.imul(file, 0x9e3779b1) ^ Math.imul(block, 0x85ebca6b)) >>> 0) % this.#sets;
   }
+}
+
+/** Returns the bytes that a block keeps in memory. A small block keeps the whole page with which it was read. */
+function memoryOf(rows: RowBlock): number {
+  return Math.max(rows.bytes.length, pageBlockBytes);
 }

@@ -19,6 +19,7 @@ import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 
 export const checksumBytes = 4;
+export const offsetBytes = 4;
 /** The payload of a block ends with the number of its rows. This is the size of that number, in bytes. */
 export const rowsTrailerBytes = 4;
 

@@ -1,19 +1,20 @@
 /**
- * A Bloom filter tells which keys a run's file may contain. It has 10 bits for each key and tests 6 of them. So about
- * one in a hundred missing keys causes a useless read.
+ * A Bloom filter tells which keys a run's file may contain. It tests 6 bits for each key. With the usual size of 10
+ * bits for each key, about one in a hundred missing keys causes a useless read.
  *
  *     filter = bits, lowest first in each byte; any length above 0
  *     probe i of a key with hash h is bit (h + i * step) mod 2^32, scaled to the number of bits
  *     step   = h rotated by 15 bits, with the lowest bit set
  */
 import type { Bytes } from "../../lib/bytes.ts";
+import { defaultLayout } from "./table-layout.ts";
 
-const bitsPerKey = 10;
 const probes = 6;
 const twoTo32 = 0x1_0000_0000;
 
-/** Builds the filter of the keys with these hashes. */
-export function buildFilter(hashes: Uint32Array): Bytes {
+/** Builds the filter of the keys with these hashes. A filter with 0 bits for each key lets every key pass. */
+export function buildFilter(hashes: Uint32Array, bitsPerKey = defaultLayout.filterBitsPerKey): Bytes {
+  if (bitsPerKey === 0) return Uint8Array.of(0xff);
   const filter = new Uint8Array(Math.max(8, Math.ceil((hashes.length * bitsPerKey) / 8)));
   const bits = filter.length * 8;
   for (const hash of hashes) {

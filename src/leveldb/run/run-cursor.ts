@@ -36,9 +36,12 @@ export class RunCursor implements Cursor {
   #last: { readonly part: number; readonly blockNumber: number; readonly block: RowBlock } | undefined;
   #key: Bytes | undefined;
   readonly #ahead: BlocksAhead;
+  /** Whether the blocks that the cursor reads go into the cache. */
+  readonly #fillCache: boolean;
 
   /** The cursor reads blocks into memory from `memoryFor`. Nobody else may write to this memory while the cursor is used. */
-  constructor(run: Run, sequence: number, memoryFor?: MemoryFor) {
+  constructor(run: Run, sequence: number, memoryFor?: MemoryFor, fillCache = false) {
+    this.#fillCache = fillCache;
     this.#run = run;
     this.#ahead = new BlocksAhead(memoryFor);
     this.#sequence = sequence;
@@ -303,11 +306,15 @@ export class RunCursor implements Cursor {
       this.#last = { part: this.#part, blockNumber: this.#blockNumber, block };
     }
     const isLast = last !== undefined && last.part === part && last.blockNumber === blockNumber;
-    const entered = isLast ? last.block : this.#run.parts[part]!.table.rowsAhead(blockNumber, this.#ahead);
+    const entered = isLast ? last.block : this.#read(this.#run.parts[part]!.table, blockNumber);
     this.#part = part;
     this.#blockNumber = blockNumber;
     this.#block = entered;
     return entered;
+  }
+
+  #read(table: Table, blockNumber: number): RowBlock {
+    return this.#fillCache ? table.rows(blockNumber) : table.rowsAhead(blockNumber, this.#ahead);
   }
 
   #invalidate(): void {

@@ -5,6 +5,7 @@ import type { TableFile } from "../manifest.ts";
 import type { DroppedRows } from "../retention.ts";
 import type { FileSample } from "./key-sample.ts";
 import type { RowSink } from "./row-stream.ts";
+import type { TableLayout } from "./table-layout.ts";
 import { TableWriter } from "./table-writer.ts";
 
 /**
@@ -20,6 +21,7 @@ export interface RunWriterOptions {
   readonly nextNumber: () => number;
   /** Rows that become garbage as the history floor rises. */
   readonly dropped: DroppedRows | undefined;
+  readonly layout: TableLayout;
   /** Called for each file when it is complete. */
   readonly built: (file: TableFile) => void;
 }
@@ -30,12 +32,12 @@ export interface RunWriterOptions {
  */
 export class RunWriter implements RowSink {
   readonly outputs: BuiltFile[] = [];
-  readonly #env: WorkerEnv;
+  readonly #env: Pick<WorkerEnv, "disk" | "tables">;
   readonly #options: RunWriterOptions;
   #writer: TableWriter | undefined;
   #path = "";
 
-  constructor(env: WorkerEnv, options: RunWriterOptions) {
+  constructor(env: Pick<WorkerEnv, "disk" | "tables">, options: RunWriterOptions) {
     this.#env = env;
     this.#options = options;
   }
@@ -74,6 +76,7 @@ export class RunWriter implements RowSink {
   #beginFile(): TableWriter {
     const number = this.#options.nextNumber();
     this.#path = runPath(this.#options.folder, number);
-    return new TableWriter(number, this.#env.tables.begin(this.#path), this.#options.dropped);
+    const { dropped, layout } = this.#options;
+    return new TableWriter(number, this.#env.tables.begin(this.#path), dropped, layout);
   }
 }

@@ -22,8 +22,8 @@ export class Run {
   }
 
   /** Returns the newest version of the key at or below `sequence`. `hash` is the hash of the key. */
-  get(key: Bytes, hash: number, sequence: number): StoredVersion | undefined {
-    return this.#tableOf(key, hash)?.get(key, sequence);
+  get(key: Bytes, hash: number, sequence: number, fillCache = true): StoredVersion | undefined {
+    return this.#tableOf(key, hash)?.get(key, sequence, fillCache);
   }
 
   /** Returns false only if the run certainly has no version of the key. */

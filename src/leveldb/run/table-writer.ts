@@ -1,33 +1,28 @@
-import { pageBlockBytes, type TableBuilder } from "../../env/tables.ts";
+import type { TableBuilder } from "../../env/tables.ts";
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, copyBytes, copyRange, emptyBytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { hashRange } from "../key-hash.ts";
 import type { TableFile } from "../manifest.ts";
 import { isTombstoneAt } from "../record.ts";
 import type { DroppedRows } from "../retention.ts";
 import { AgingCounter } from "./aging.ts";
-import { checksumBytes, rowsTrailerBytes, sealBlock, writeU32 } from "./block.ts";
-import { BlockIndexBuilder } from "./block-index.ts";
+import { checksumBytes, sealBlock } from "./block.ts";
+import { BlockBuilder } from "./block-builder.ts";
 import { buildFilter } from "./bloom-filter.ts";
 import { type FileSample, KeySampler } from "./key-sample.ts";
 import { chainSeed, encodeFooter, metaBlocks } from "./table-footer.ts";
-
-/**
- * Three varints come before each key: the sequence number, the length of the key and the length of the record. Together
- * they have at most this number of bytes.
- */
-const rowHeaderBytesMax = 24;
-const offsetBytes = 4;
+import { defaultLayout } from "./table-layout.ts";
 
 /**
  * Writes rows into the blocks of one file. `finish` returns the description of the file for MANIFEST. Rows must
- * come in order. A block fills one page of the file, unless a single row is larger.
+ * come in order.
  */
 export class TableWriter {
   readonly #number: number;
   readonly #table: TableBuilder;
-  readonly #index = new BlockIndexBuilder();
+  readonly #builder: BlockBuilder;
+  readonly #filterBitsPerKey: number;
   readonly #sampler = new KeySampler();
   readonly #aging = new AgingCounter();
   readonly #dropped: DroppedRows | undefined;
@@ -45,14 +40,11 @@ export class TableWriter {
   #last = new Uint8Array(64);
   #lastLength = -1;
   #lastSequence = 0;
-  /** The block that is being filled: its rows, and the offset of each row. */
-  #block = new Uint8Array(2 * pageBlockBytes);
-  #used = 0;
-  #offsets = new Uint32Array(256);
-  #count = 0;
 
   /** `dropped` names the rows that become garbage as the history floor rises. */
-  constructor(number: number, table: TableBuilder, dropped?: DroppedRows) {
+  constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
+    this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
+    this.#filterBitsPerKey = layout.filterBitsPerKey;
     this.#dropped = dropped;
     this.#number = number;
     this.#table = table;
@@ -60,7 +52,7 @@ export class TableWriter {
 
   /** Size of all blocks so far, in bytes. */
   get bytes(): number {
-    return this.#bytes + this.#used;
+    return this.#bytes + this.#builder.waitingBytes;
   }
 
   get rows(): number {
@@ -80,18 +72,11 @@ export class TableWriter {
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     const order = this.#compareLast(bytes, keyStart, keyEnd);
     assert(order < 0 || (order === 0 && sequence < this.#lastSequence), "rows go into a run in order");
-    this.#makeRoom(bytes, keyStart, keyEnd, recordEnd);
     if (order !== 0) this.#noteKey(bytes, keyStart, keyEnd, recordEnd, sequence);
     // The previous row is a newer version of the same key. When the history floor reaches it, this row becomes garbage.
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
-    if (this.#count === this.#offsets.length) this.#offsets = grown(this.#offsets);
-    this.#offsets[this.#count++] = this.#used;
-    this.#varint(sequence);
-    this.#varint(keyEnd - keyStart);
-    this.#varint(recordEnd - keyEnd);
-    copyRange(bytes, keyStart, recordEnd, this.#block, this.#used);
-    this.#used += recordEnd - keyStart;
+    this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
   }
 
   /**
@@ -100,10 +85,12 @@ export class TableWriter {
    */
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");
-    this.#endBlock();
+    const index = this.#builder.finish();
+    // The worker compares the aging bytes with the sizes of files. So they must shrink as the blocks have shrunk.
+    const shrunk = this.#bytes / this.#builder.plainBytes;
     const dataBlocks = this.#blocks;
-    this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys)));
-    this.#addMeta(this.#index.finish());
+    this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));
+    this.#addMeta(index);
     const footer = {
       rows: this.#rows,
       keys: this.#keys,
@@ -123,7 +110,8 @@ export class TableWriter {
     const { sequenceMin, sequenceMax } = footer;
     return {
       ...{ number: this.#number, rows, blocks: this.#blocks, checksum, smallest, largest },
-      aging: this.#aging.take(),
+      ...(this.#builder.hasPacked && { isPacked: true }),
+      aging: this.#aging.take().map(({ floor, bytes }) => ({ floor, bytes: Math.floor(bytes * shrunk) })),
       sample: { ...sample, sequenceMin, sequenceMax },
     };
   }
@@ -142,20 +130,6 @@ export class TableWriter {
       if (difference !== 0) return difference;
     }
     return this.#lastLength - length;
-  }
-
-  #makeRoom(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number): void {
-    const rowBytes = rowHeaderBytesMax + recordEnd - keyStart;
-    const trailer = offsetBytes * (this.#count + 1) + rowsTrailerBytes + checksumBytes;
-    if (this.#count > 0 && this.#used + rowBytes + trailer > pageBlockBytes) {
-      this.#endBlock();
-      this.#index.add(this.#last.subarray(0, this.#lastLength), bytes.subarray(keyStart, keyEnd));
-    }
-    const wanted = this.#used + rowBytes + trailer;
-    if (wanted <= this.#block.length) return;
-    const larger = new Uint8Array(wanted);
-    larger.set(this.#block.subarray(0, this.#used));
-    this.#block = larger;
   }
 
   #noteKey(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
@@ -179,26 +153,6 @@ export class TableWriter {
     this.#lastSequence = sequence;
     if (sequence < this.#sequenceMin) this.#sequenceMin = sequence;
     if (sequence > this.#sequenceMax) this.#sequenceMax = sequence;
-  }
-
-  #varint(value: number): void {
-    const block = this.#block;
-    let rest = value;
-    for (; rest >= 0x1_0000_0000; rest = Math.floor(rest / 128)) block[this.#used++] = (rest % 128) | 0x80;
-    for (; rest > 0x7f; rest >>>= 7) block[this.#used++] = (rest & 0x7f) | 0x80;
-    block[this.#used++] = rest;
-  }
-
-  #endBlock(): void {
-    const block = this.#block;
-    let at = this.#used;
-    for (let row = 0; row < this.#count; row++, at += offsetBytes) writeU32(block, at, this.#offsets[row]!);
-    writeU32(block, at, this.#count);
-    this.#addSealed(block, at + rowsTrailerBytes);
-    // A very large row has made the buffer large. The next block needs only the usual size.
-    if (block.length > 4 * pageBlockBytes) this.#block = new Uint8Array(2 * pageBlockBytes);
-    this.#used = 0;
-    this.#count = 0;
   }
 
   #addMeta(payload: Bytes): number {

@@ -7,11 +7,12 @@ import { corruption } from "../corruption.ts";
 import { runPath } from "../folder-names.ts";
 import type { TableFile } from "../manifest.ts";
 import { isTombstoneRecord } from "../record.ts";
-import { checkBlock, openBlock, RowBlock, RowPointer } from "./block.ts";
+import { checkBlock, openBlock, type RowBlock, RowPointer } from "./block.ts";
 import type { BlockCache } from "./block-cache.ts";
 import { BlockIndex, sharedBytesOf } from "./block-index.ts";
 import type { BlocksAhead } from "./blocks-ahead.ts";
 import { mayContain } from "./bloom-filter.ts";
+import { rowsOf } from "./packed-block.ts";
 import { decodeFooter, metaBlocks, type TableFooter } from "./table-footer.ts";
 
 /** A version of a key in a file. */
@@ -93,9 +94,9 @@ export class Table {
   }
 
   /** Returns the newest version of the key at or below `sequence`. A CORRUPTION error also names the key. */
-  get(key: Bytes, sequence: number): StoredVersion | undefined {
+  get(key: Bytes, sequence: number, fillCache = true): StoredVersion | undefined {
     try {
-      const version = this.#find(key, sequence);
+      const version = this.#find(key, sequence, fillCache);
       // `isTombstoneRecord` throws if the record is damaged. Call it here, because only this code can name the file in
       // the error.
       if (version !== undefined) isTombstoneRecord(version.record);
@@ -109,12 +110,12 @@ export class Table {
     }
   }
 
-  /** Returns a block of rows, from the cache if possible. Otherwise it is read from the file and goes into the cache. */
-  rows(block: number): RowBlock {
+  /** Returns a block of rows, from the cache if possible. With `fillCache`, a block from the file goes into the cache. */
+  rows(block: number, fillCache = true): RowBlock {
     const cached = this.#cache?.get(this.file.number, block);
     if (cached !== undefined) return cached;
     const rows = this.#checkRows(block, this.#blocks.block(block));
-    this.#cache?.add(this.file.number, block, rows);
+    if (fillCache) this.#cache?.add(this.file.number, block, rows);
     return rows;
   }
 
@@ -185,7 +186,7 @@ export class Table {
   #checkRows(block: number, bytes: Bytes): RowBlock {
     try {
       checkBlock(bytes, this.file.number, block);
-      return new RowBlock(bytes);
+      return rowsOf(bytes);
     } catch (error) {
       throw error instanceof DecodeError ? this.damaged(error.message, error) : error;
     }
@@ -216,14 +217,14 @@ export class Table {
     return corruption(`read run "${this.path}"`, `the file is damaged (${what})`, cause);
   }
 
-  #find(key: Bytes, sequence: number): StoredVersion | undefined {
+  #find(key: Bytes, sequence: number, fillCache: boolean): StoredVersion | undefined {
     const pointer = this.#pointer;
     let at = this.#blockOf(key, sequence, pointer);
-    let block = this.rows(at);
+    let block = this.rows(at, fillCache);
     let row = this.lowerBound(block, pointer, key, sequence);
     if (row === block.count) {
       if (++at === this.footer.dataBlocks) return undefined;
-      block = this.rows(at);
+      block = this.rows(at, fillCache);
       row = 0;
     }
     this.load(pointer, block, row);

@@ -3,6 +3,8 @@ import type { InstallOrder, InstallReport } from "../install/install-messages.ts
 import type { Applied, Manifest, TableFile } from "../manifest.ts";
 import type { MemtableParts } from "../memtable/memtable.ts";
 import type { Retention } from "../retention.ts";
+import type { TableLayout } from "../run/table-layout.ts";
+import type { CompactedRange } from "./compacted-range.ts";
 
 /** Options of the worker: the thread that writes and merges the files of a store (upkeep.ts). */
 export interface UpkeepOptions extends Retention {
@@ -10,6 +12,7 @@ export interface UpkeepOptions extends Retention {
   readonly tableBytesMax: number;
   /** If there are more runs (sorted sets of rows on disk) than this, the worker merges some of them. */
   readonly runsMax: number;
+  readonly layout: TableLayout;
 }
 
 /**
@@ -41,8 +44,8 @@ export type UpkeepOrder =
     }
   /** Remove a file. MANIFEST does not name it, and its last reader has released it. */
   | { readonly kind: "remove"; readonly number: number }
-  /** Merge everything into one run. The worker answers with "compacted". */
-  | { readonly kind: "compact" }
+  /** Merge all rows of the range into one run. The worker answers with "compacted". */
+  | { readonly kind: "compact"; readonly range: CompactedRange }
   /**
    * Says whether there are few writes now. With few writes, the worker merges earlier, so that the store has less
    * garbage.

@@ -6,6 +6,7 @@ import type { InstallReport, InstallState } from "../install/install-messages.ts
 import type { Applied, TableFile } from "../manifest.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import type { RunFolder, StoreEnv } from "../run/run-folder.ts";
+import { type CompactedRange, touchesRange } from "./compacted-range.ts";
 import {
   noWork,
   type UpkeepOptions,
@@ -35,6 +36,7 @@ export interface UpkeepThreadOptions extends UpkeepOptions {
    * writes.
    */
   readonly failed: (error: KvraftError) => void;
+  readonly flushed: (() => void) | undefined;
 }
 
 /**
@@ -62,7 +64,8 @@ export class UpkeepThread {
   #isHanging = false;
   /** Number of reports from the worker so far. If it rises, the worker is making progress. */
   #reports = 0;
-  #isCompacting = false;
+  /** The ranges that wait for their compaction. The worker knows only the first one. */
+  readonly #compacted: CompactedRange[] = [];
   #isResting = false;
   #failure: KvraftError | undefined;
   #work = noWork;
@@ -169,12 +172,20 @@ export class UpkeepThread {
     throw new KvraftError("IO_ERROR", text);
   }
 
-  /** Merges all runs into one, and blocks until this is done. */
-  compact(): void {
+  get isCompacting(): boolean {
+    return this.#compacted.length > 0 && this.#failure === undefined;
+  }
+
+  /** Lets the worker merge all rows of the range into one run, after the ranges of earlier calls. */
+  beginCompaction(range: CompactedRange): void {
+    if (this.#sealed.length === 0 && !touchesRange(this.runs.manifest.runs, range)) return;
     this.#checkFailure();
-    this.#isCompacting = true;
-    this.#send({ kind: "compact" });
-    while (this.#isCompacting) this.#wait();
+    if (this.#compacted.push(range) === 1) this.#send({ kind: "compact", range });
+  }
+
+  /** Blocks until all ranges are merged. */
+  finishCompactions(): void {
+    while (this.isCompacting) this.#wait();
   }
 
   /** Blocks the thread until the worker sends a report, for at most `ms`. */
@@ -204,7 +215,7 @@ export class UpkeepThread {
 
   #send(order: UpkeepOrder): void {
     if (this.#thread === undefined) {
-      const { folder, report, failed, ...options } = this.#options;
+      const { folder, report, failed, flushed, ...options } = this.#options;
       this.#thread = this.#env.workers.start((message) => this.#receive(message as UpkeepReport));
       this.#thread.post({
         kind: "begin",
@@ -224,7 +235,8 @@ export class UpkeepThread {
       case "built":
         return this.#built(report.file);
       case "compacted":
-        this.#isCompacting = false;
+        this.#compacted.shift();
+        if (this.isCompacting) this.#send({ kind: "compact", range: this.#compacted[0]! });
         return;
       case "install":
         return this.#receiveInstall(report);
@@ -267,6 +279,7 @@ export class UpkeepThread {
     } else if (isFlush) {
       this.#sealed.at(-1)!.memtable.done();
       this.#sealed = this.#sealed.slice(0, -1);
+      this.#options.flushed?.();
     }
   }
 

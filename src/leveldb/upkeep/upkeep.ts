@@ -20,10 +20,19 @@ import { EntryMemory } from "../memtable/memtable-entry.ts";
 import { MemtableSource } from "../memtable/memtable-source.ts";
 import type { FileSample } from "../run/key-sample.ts";
 import { RunSource } from "../run/run-source.ts";
-import type { BuiltFile } from "../run/run-writer.ts";
+import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Table } from "../run/table.ts";
+import { defaultLayout } from "../run/table-layout.ts";
+import {
+  type CompactedRange,
+  type Compaction,
+  crossingPart,
+  cutRows,
+  divideRuns,
+  joinOldest,
+} from "./compacted-range.ts";
 import type { MergeRules } from "./merge.ts";
-import { pickMerge } from "./merge-policy.ts";
+import { type MergeRange, pickMerge } from "./merge-policy.ts";
 import { RunBuild } from "./run-build.ts";
 import { bytesOf, bytesOfRun, estimateSpace } from "./space-estimate.ts";
 import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from "./upkeep-messages.ts";
@@ -74,7 +83,7 @@ export class Upkeep implements WorkerService {
   readonly #env: WorkerEnv;
   readonly #send: (report: UpkeepReport) => void;
   #folder = "";
-  #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0 };
+  #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
   #nextNumber = 0;
   /**
@@ -95,10 +104,8 @@ export class Upkeep implements WorkerService {
    * slows down the writers. Otherwise they could add garbage faster than merges remove it.
    */
   #mergeFirstBytes = 0;
-  /** Whether a merge of all runs was ordered and has not begun yet, because it waits for other merges. */
-  #isCompacting = false;
-  /** The id of the run that a merge of all runs is writing; undefined if no such merge has begun. */
-  #compaction: number | undefined;
+  /** The work for a caller of `compactRange`. Earlier merges end first, and no other merge begins meanwhile. */
+  #compaction: Compaction | undefined;
   #spaceRatio = 1;
   #hasFailed = false;
   readonly #work = { ...noWork };
@@ -158,7 +165,7 @@ export class Upkeep implements WorkerService {
       case "remove":
         return this.#remove(order.number);
       case "compact":
-        this.#isCompacting = true;
+        this.#compaction = { range: order.range };
         return;
       case "rest":
         this.#isResting = order.isResting;
@@ -220,7 +227,7 @@ export class Upkeep implements WorkerService {
     const words = flush.parts.chunks.map((chunk) => new Uint32Array(chunk));
     const source = new MemtableSource(flush.parts, new EntryMemory(chunks, words));
     const build = new RunBuild(this.#env, {
-      folder: this.#folder,
+      ...this.#writerOptions(),
       newestFirst: [source],
       // `isBottom` says that the disk contains no older versions of the keys. This is true if there are no runs. Only a
       // merge could add a run before the flush ends, and without runs there is nothing to merge.
@@ -228,12 +235,15 @@ export class Upkeep implements WorkerService {
       tableBytesMax: this.#options.tableBytesMax,
       keysMax: Infinity,
       filesMax: Infinity,
-      nextNumber: () => this.#nextNumber++,
-      dropped: this.#options.dropped,
-      built: (file) => this.#send({ kind: "built", file }),
       what: "a memtable",
     });
     return { flush, build };
+  }
+
+  #writerOptions(): RunWriterOptions {
+    const { dropped, layout } = this.#options;
+    const built = (file: TableFile) => this.#send({ kind: "built", file });
+    return { folder: this.#folder, nextNumber: () => this.#nextNumber++, dropped, layout, built };
   }
 
   #rules(isBottom: boolean, historyFloor: number): MergeRules {
@@ -258,18 +268,46 @@ export class Upkeep implements WorkerService {
   #continueMerge(): boolean {
     this.#step ??= this.#beginStep();
     if (this.#step === undefined) {
-      if (this.#isCompacting) {
-        this.#isCompacting = false;
-        this.#send({ kind: "compacted" });
-      }
-      return false;
-    }
-    if (this.#step.build.work()) this.#endStep(this.#step);
+      if (this.#compaction === undefined) return false;
+      this.#continueCompaction(this.#compaction);
+    } else if (this.#step.build.work()) this.#endStep(this.#step);
     return true;
   }
 
+  /** Does the next step of compacted-range.ts. Requires that no merge is under way. */
+  #continueCompaction(compaction: Compaction): void {
+    const { runs } = this.#known;
+    if (compaction.hasMerge === true) {
+      const joined = joinOldest(runs);
+      if (joined !== runs) this.#install({ ...this.#known, runs: joined }, { outputs: [] }, false);
+      this.#compaction = undefined;
+      return this.#send({ kind: "compacted" });
+    }
+    const { range } = compaction;
+    compaction.runs ??= runs.length;
+    const older = runs.slice(runs.length - compaction.runs);
+    const crossing = crossingPart(older, range);
+    if (crossing !== undefined) return this.#cut(crossing, range);
+    const { outside, inside } = divideRuns(older, range, () => this.#nextNumber++);
+    const divided = [...runs.slice(0, runs.length - older.length), ...outside, ...inside];
+    this.#manifest = { ...this.#known, runs: divided };
+    compaction.hasMerge = true;
+    if (inside.length > 0) this.#beginMerge({ from: divided.length - inside.length, to: divided.length });
+  }
+
+  #cut(crossing: RunPart, range: CompactedRange): void {
+    const writer = new RunWriter(this.#env, this.#writerOptions());
+    cutRows(new RunSource([crossing], (file) => this.#open(file)), range, writer);
+    const pieces = writer.outputs.map(({ file }) => ({ file, from: undefined }));
+    const runs = this.#known.runs.map(({ id, parts }) => ({
+      id,
+      parts: parts.flatMap((part) => (part === crossing ? pieces : [part])),
+    }));
+    this.#install({ ...this.#known, runs }, writer, false);
+  }
+
   #beginStep(): MergeStep | undefined {
-    if (this.#known.merges.length === 0 || this.#canBeginAnother) this.#beginMerge();
+    if (this.#canBeginAnother) this.#beginMerge(this.#pick());
     const merge = this.#smallestMerge();
     if (merge === undefined) return undefined;
     const open = (file: TableFile) => this.#open(file);
@@ -279,7 +317,7 @@ export class Upkeep implements WorkerService {
       run.parts.map(({ file }) => `"${runPath(this.#folder, file.number)}"`),
     );
     const build = new RunBuild(this.#env, {
-      folder: this.#folder,
+      ...this.#writerOptions(),
       newestFirst: sources,
       // Use the floor in MANIFEST, even if there is a higher one already. After a crash, the one in MANIFEST is valid
       // again.
@@ -287,21 +325,17 @@ export class Upkeep implements WorkerService {
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
       filesMax: 1,
-      nextNumber: () => this.#nextNumber++,
-      dropped: this.#options.dropped,
-      built: (file) => this.#send({ kind: "built", file }),
       what: `runs ${names.slice(0, 16).join(", ")}`,
     });
     return { merge, sources, build };
   }
 
   /**
-   * Chooses the runs of the next merge, and notes the merge in memory. The file MANIFEST does not change yet: the next
+   * Notes a merge of these runs in memory, if there are any. The file MANIFEST does not change yet: the next
    * flush or the next step of a merge replaces it.
    */
-  #beginMerge(): void {
+  #beginMerge(range: MergeRange | undefined): void {
     const { runs, merges } = this.#known;
-    const range = this.#isCompacting ? { from: 0, to: runs.length } : this.#pick();
     if (range === undefined || runs.length === 0) return;
     const inputs = runs.slice(range.from, range.to);
     const output: RunState = { id: this.#nextNumber++, parts: [] };
@@ -317,12 +351,9 @@ export class Upkeep implements WorkerService {
       runs: [...runs.slice(0, range.to), output, ...runs.slice(range.to)],
       merges: [...merges, merge],
     };
-    if (!this.#isCompacting) return;
-    this.#isCompacting = false;
-    this.#compaction = output.id;
   }
 
-  #pick(): { from: number; to: number } | undefined {
+  #pick(): MergeRange | undefined {
     const { runs, merges } = this.#known;
     const merging = new Set(merges.flatMap(({ inputs, output }) => [...inputs, output]));
     const sizes = runs.map((run) => ({ bytes: bytesOfRun(run), isMerging: merging.has(run.id) }));
@@ -370,14 +401,11 @@ export class Upkeep implements WorkerService {
         ? `Removed old versions from a run, which has ${rows} rows now`
         : `Merged ${count} runs into one of ${rows} rows`;
     this.#send({ kind: "line", text });
-    if (this.#compaction !== merge.output) return;
-    this.#compaction = undefined;
-    this.#send({ kind: "compacted" });
   }
 
   /** Whether another merge may begin while others are under way. Then a small merge need not wait for a large one. */
   get #canBeginAnother(): boolean {
-    return !this.#isCompacting && this.#known.merges.length < mergesMax;
+    return this.#compaction === undefined && this.#known.merges.length < mergesMax;
   }
 
   /** Total size of all inputs and the output of a merge, in bytes. */
@@ -401,11 +429,10 @@ export class Upkeep implements WorkerService {
   /**
    * Whether merges work without pauses. Otherwise the worker pauses after every few milliseconds of a merge. Merges are
    * urgent when there are so many runs that reads are slow, when there is too much garbage, or when a caller waits for
-   * a merge of all runs.
+   * `compactRange`.
    */
   get #isUrgent(): boolean {
     return (
-      this.#isCompacting ||
       this.#compaction !== undefined ||
       this.#known.runs.length > 2 * this.#options.runsMax ||
       this.#spaceRatio > spaceRatioBusy
@@ -432,6 +459,7 @@ export class Upkeep implements WorkerService {
       tableBytesMax: this.#options.tableBytesMax,
       nextNumber: () => this.#nextNumber++,
       dropped: this.#options.dropped,
+      layout: this.#options.layout,
       send: (report: InstallReport) => this.#send({ kind: "install", ...report }),
     });
   }
@@ -457,10 +485,8 @@ export class Upkeep implements WorkerService {
     this.end();
     this.#flushes.length = 0;
     this.#mergeFirstBytes = 0;
-    // If a merge of all runs was under way, `end` has abandoned it, but its caller (`compactRange`) still waits. So
-    // order such a merge again, for the new state.
-    this.#isCompacting ||= this.#compaction !== undefined;
-    this.#compaction = undefined;
+    // A caller of `compactRange` may still wait. Its merge was abandoned, and begins again for the new state.
+    this.#compaction &&= { range: this.#compaction.range };
     const parts = incoming.outputs.map(({ file }) => ({ file, from: undefined }));
     const runs = parts.length === 0 ? [] : [{ id: this.#nextNumber++, parts }];
     const changed = { sequence, applied, historyFloor, logStart: applied, runs, merges: [] };

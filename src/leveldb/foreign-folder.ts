@@ -1,0 +1,39 @@
+/** Recognises folders that a store must not touch. The checks only read names, so they come before the lock. */
+import type { Disk } from "../env/disk.ts";
+import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
+import { manifestName } from "./folder-names.ts";
+
+/** Each of these names is enough, because the other database may be damaged and wait for its own repair. */
+const googleName = /^(CURRENT|MANIFEST-\d{6,}|\d{6,}\.(ldb|sst))$/;
+
+/**
+ * Throws FORMAT if the folder contains a database of Google's LevelDB, or of a relative such as RocksDB. `action` is a
+ * verb for the message.
+ */
+export function refuseForeignFolder(disk: Disk, folder: string, action: string): void {
+  const name = disk.list(folder).find((each) => googleName.test(each));
+  if (name === undefined) return;
+  throw new KvraftError(
+    "FORMAT",
+    `Cannot ${action} "${folder}": the file "${name}" belongs to a database of Google's LevelDB or of RocksDB, and ` +
+      "kvraft has another format; nothing was changed; choose another folder, and copy the keys with classic-level",
+  );
+}
+
+/**
+ * Throws IDENTITY if the folder is the data folder of a server, or a part of it. The state of a member may change only
+ * through its Raft log. `action` is a verb for the message.
+ */
+export function refuseServerFolder(disk: Disk, folder: string, action: string): void {
+  const isDataFolder = (path: string) =>
+    disk.exists(`${path}/identity`) &&
+    (disk.exists(`${path}/boots`) || disk.exists(`${path}/store/${manifestName}`)) &&
+    disk.list(path).includes("identity");
+  // The system resolves ".." after links, so a link to the store of a server is found, too.
+  if (!isDataFolder(folder) && !isDataFolder(`${folder}/..`)) return;
+  throw new KvraftError(
+    "IDENTITY",
+    `Cannot ${action} "${folder}": the folder belongs to a kvraft server, whose data must stay equal to that of the ` +
+      `other members; nothing was changed; work on a copy of the store, or ${replaceNodeAdvice}`,
+  );
+}

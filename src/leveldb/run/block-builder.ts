@@ -1,0 +1,162 @@
+import { blockBytesIn } from "../../env/tables.ts";
+import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { checksumBytes, offsetBytes, rowsTrailerBytes, writeU32 } from "./block.ts";
+import { BlockIndexBuilder } from "./block-index.ts";
+import { packRows, savesEnough, sharedBytesMax } from "./packed-block.ts";
+import type { TableLayout } from "./table-layout.ts";
+
+/**
+ * Three varints come before each key: the sequence number, the length of the key and the length of the record. Together
+ * they have at most this number of bytes.
+ */
+const rowHeaderBytesMax = 24;
+/** A packed block gets the rows of at most this many plain blocks, because a read of one key unpacks all of them. */
+const packedBlocksMax = 8;
+/** The builder aims to fill this part of a packed block. A block that turns out too large must be packed again. */
+const aimedFill = 0.97;
+
+/** Takes a block whose payload ends at `end`. There is room for a checksum after the payload. */
+type BlockSink = (block: Bytes, end: number) => void;
+
+/**
+ * Divides rows into the blocks of one file, and builds their index. A block fills its pages of the file, unless a single
+ * row is larger.
+ *
+ * A smaller block would take the same pages. So compression saves space only if a block gets more rows. The builder
+ * guesses their number from the block before. If they do not fit, the last rows wait for the next block.
+ */
+export class BlockBuilder {
+  /** Whether at least one block is packed (packed-block.ts). */
+  hasPacked = false;
+  /** Size of all completed blocks in their plain form, in bytes. */
+  plainBytes = 0;
+  readonly #layout: TableLayout;
+  readonly #sink: BlockSink;
+  readonly #index = new BlockIndexBuilder();
+  readonly #packed = new ByteWriter();
+  /** Largest size of a block in the file, and largest size of the next block in its plain form, in bytes. */
+  readonly #storedBytesMax: number;
+  #plainBytesMax: number;
+  /** The rows that are in no block yet, and the offset of each. */
+  #rows: Bytes;
+  #used = 0;
+  readonly #offsets: number[] = [];
+  #count = 0;
+
+  constructor(layout: TableLayout, sink: BlockSink) {
+    this.#layout = layout;
+    this.#sink = sink;
+    this.#storedBytesMax = blockBytesIn(layout.blockBytes);
+    this.#plainBytesMax = this.#storedBytesMax;
+    this.#rows = new Uint8Array(2 * this.#storedBytesMax);
+  }
+
+  /** Size of the rows that are in no block yet, in bytes. */
+  get waitingBytes(): number {
+    return this.#used;
+  }
+
+  /** Adds a row. See `RowSink`. */
+  add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
+    const rowBytes = rowHeaderBytesMax + recordEnd - keyStart + offsetBytes;
+    while (this.#count > 0 && this.#plainBytesOf(this.#count) + rowBytes > this.#plainBytesMax)
+      this.#endBlock(bytes.subarray(keyStart, keyEnd));
+    const wanted = this.#plainBytesOf(this.#count) + rowBytes;
+    if (wanted > this.#rows.length) {
+      const larger = new Uint8Array(wanted + this.#plainBytesMax);
+      larger.set(this.#rows.subarray(0, this.#used));
+      this.#rows = larger;
+    }
+    this.#offsets[this.#count++] = this.#used;
+    this.#varint(sequence);
+    this.#varint(keyEnd - keyStart);
+    this.#varint(recordEnd - keyEnd);
+    copyRange(bytes, keyStart, recordEnd, this.#rows, this.#used);
+    this.#used += recordEnd - keyStart;
+  }
+
+  /** Completes the last blocks, and returns the index of all blocks. */
+  finish(): Bytes {
+    while (this.#count > 0) this.#endBlock(undefined);
+    return this.#index.finish();
+  }
+
+  /** Makes a block of as many waiting rows as fit. `nextKey` comes after all waiting rows; undefined at the end. */
+  #endBlock(nextKey: Bytes | undefined): void {
+    let count = this.#count;
+    let stored = this.#pack(count);
+    while (stored > this.#storedBytesMax && count > 1) {
+      const fitting = this.#fittingBytes(count, stored);
+      do count--;
+      while (count > 1 && this.#plainBytesOf(count) > fitting);
+      stored = this.#pack(count);
+    }
+    this.#plainBytesMax = this.#fittingBytes(count, stored);
+    this.plainBytes += this.#plainBytesOf(count);
+    const firstKey = count < this.#count ? this.#keyOf(count) : nextKey;
+    if (firstKey !== undefined) this.#index.add(this.#keyOf(count - 1), firstKey);
+    const end = this.#endOf(count);
+    // The offsets of a plain block overwrite the rows after the block.
+    const rest = count < this.#count ? this.#rows.slice(end, this.#used) : undefined;
+    if (stored < this.#plainBytesOf(count)) this.#sendPacked();
+    else this.#sendPlain(count, end);
+    if (rest !== undefined) this.#rows.set(rest);
+    for (let row = count; row < this.#count; row++) this.#offsets[row - count] = this.#offsets[row]! - end;
+    this.#count -= count;
+    this.#used -= end;
+  }
+
+  /** Packs the first `count` rows. Returns the size of their block: the plain size if packing saves too little. */
+  #pack(count: number): number {
+    const plain = this.#plainBytesOf(count);
+    if (this.#layout.compression === "none") return plain;
+    packRows(this.#rows.subarray(0, this.#endOf(count)), this.#layout, this.#packed);
+    const packed = this.#packed.length + checksumBytes;
+    return savesEnough(packed, plain) ? packed : plain;
+  }
+
+  /** Guesses how many plain bytes fit into a block, if the first `count` rows have needed `stored` bytes. */
+  #fittingBytes(count: number, stored: number): number {
+    const blocks = Math.min(packedBlocksMax, (aimedFill * this.#plainBytesOf(count)) / stored);
+    return Math.min(sharedBytesMax, Math.floor(this.#storedBytesMax * Math.max(1, blocks)));
+  }
+
+  #sendPacked(): void {
+    this.hasPacked = true;
+    const end = this.#packed.skip(checksumBytes);
+    this.#sink(this.#packed.memory, end);
+  }
+
+  #sendPlain(count: number, end: number): void {
+    let at = end;
+    for (let row = 0; row < count; row++, at += offsetBytes) writeU32(this.#rows, at, this.#offsets[row]!);
+    writeU32(this.#rows, at, count);
+    this.#sink(this.#rows, at + rowsTrailerBytes);
+  }
+
+  #plainBytesOf(count: number): number {
+    return this.#endOf(count) + offsetBytes * count + rowsTrailerBytes + checksumBytes;
+  }
+
+  /** Returns the offset at which the first `count` rows end. */
+  #endOf(count: number): number {
+    return count === this.#count ? this.#used : this.#offsets[count]!;
+  }
+
+  #keyOf(row: number): Bytes {
+    const reader = new ByteReader(this.#rows, this.#offsets[row]);
+    reader.varint();
+    const keyLength = reader.varint();
+    reader.varint();
+    return reader.raw(keyLength);
+  }
+
+  #varint(value: number): void {
+    const rows = this.#rows;
+    let rest = value;
+    for (; rest >= 0x1_0000_0000; rest = Math.floor(rest / 128)) rows[this.#used++] = (rest % 128) | 0x80;
+    for (; rest > 0x7f; rest >>>= 7) rows[this.#used++] = (rest & 0x7f) | 0x80;
+    rows[this.#used++] = rest;
+  }
+}

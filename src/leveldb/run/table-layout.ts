@@ -1,0 +1,24 @@
+/**
+ * How blocks of rows are made smaller:
+ *
+ * - "none": not at all. Reads are fastest.
+ * - "prefixes": a key leaves out the first bytes that it shares with the key before it.
+ * - "zstd": the same, and then zstd compresses the block.
+ */
+export type Compression = "none" | "prefixes" | "zstd";
+
+/** Says how new files are written. A reader needs none of these settings. `LevelDBOptions` explains the fields. */
+export interface TableLayout {
+  readonly blockBytes: number;
+  readonly filterBitsPerKey: number;
+  readonly compression: Compression;
+  readonly compressionLevel: number;
+}
+
+/** Every released version reads files with this layout. Servers use it. */
+export const defaultLayout: TableLayout = {
+  blockBytes: 4096,
+  filterBitsPerKey: 10,
+  compression: "none",
+  compressionLevel: 1,
+};

@@ -1,0 +1,72 @@
+/** The work on a store's folder before the store is open, and the removal of a store. */
+import type { DiskLock } from "../env/disk.ts";
+import { KvraftError } from "../lib/error.ts";
+import { checkStore } from "./check/check-store.ts";
+import { corruption } from "./corruption.ts";
+import { lockPath } from "./folder-names.ts";
+import { refuseForeignFolder } from "./foreign-folder.ts";
+import { readManifest } from "./manifest.ts";
+import type { LevelDBOptions } from "./options.ts";
+import { createStore, removeStore, type StoreEnv, storeExists, takeLock } from "./run/run-folder.ts";
+
+/**
+ * Locks the folder, creates and checks the store as the options say, and calls `open`. Releases the lock if anything
+ * throws. `LevelDB.open` lists the errors.
+ */
+export function openFolder<Store>(
+  env: StoreEnv,
+  folder: string,
+  options: LevelDBOptions,
+  open: (lock: DiskLock) => Store,
+): Store {
+  refuseForeignFolder(env.disk, folder, "open");
+  const exists = storeExists(env.disk, folder);
+  if (!exists && options.createIfMissing !== true)
+    throw new KvraftError(
+      "NOT_FOUND",
+      `Cannot open "${folder}": the database does not exist (createIfMissing is false)`,
+    );
+  if (exists && options.errorIfExists === true)
+    throw new KvraftError("EXISTS", `Cannot open "${folder}": the database exists (errorIfExists is true)`);
+  env.disk.createFolder(folder);
+  const lock = takeLock(env, folder);
+  try {
+    if (!storeExists(env.disk, folder)) createStore(env.disk, folder);
+    if (readManifest(env.disk, folder).isRepaired === true && options.acceptsRepaired !== true)
+      throw corruption(
+        `open "${folder}"`,
+        "the store was repaired, so it may lack writes that were confirmed",
+      );
+    if (options.paranoidChecks === true) checkEverything(env, folder);
+    return open(lock);
+  } catch (error) {
+    lock.release();
+    throw error;
+  }
+}
+
+/** See `LevelDB.destroy`. */
+export function destroyFolder(env: StoreEnv, folder: string): void {
+  if (env.disk.list(folder).length === 0) return;
+  refuseForeignFolder(env.disk, folder, "destroy");
+  const lock = takeLock(env, folder);
+  try {
+    removeStore(env.disk, folder);
+  } finally {
+    lock.release();
+  }
+  env.disk.remove(lockPath(folder));
+}
+
+/** Reads all rows of the store, and throws the first problem. */
+function checkEverything(env: StoreEnv, folder: string): void {
+  const check = checkStore(env, folder);
+  let step = check.next();
+  while (step.done !== true) step = check.next();
+  const [finding] = step.value.findings;
+  if (finding === undefined) return;
+  const { code, file, block, found, wanted } = finding;
+  const problem = `${block === undefined ? "" : `block ${block}: `}${found} (wanted: ${wanted})`;
+  if (code === "CORRUPTION") throw corruption(`open "${file}"`, problem);
+  throw new KvraftError(code, `Cannot open "${file}": ${problem}`);
+}

@@ -1,0 +1,97 @@
+/**
+ * Prepares the runs for `LevelDB.compactRange`. A merge takes whole runs, so the range first gets runs of its own:
+ *
+ * 1. Each file that crosses an end of the range is cut there. A run has at most two such files.
+ * 2. The files inside of the range leave their runs, and form new runs after all others.
+ * 3. A usual merge makes one run of the new runs.
+ * 4. This run joins the run before it, which has no key of the range.
+ *
+ * The order of two runs matters only if they have a key in common. So the store has the same content after each step,
+ * and a crash may end the work anywhere.
+ */
+import { type Bytes, compareBytes, compareRange } from "../../lib/bytes.ts";
+import type { RunPart, RunState } from "../manifest.ts";
+import type { RunSource } from "../run/run-source.ts";
+import type { RunWriter } from "../run/run-writer.ts";
+
+/** The keys from `begin` to `end`. Both are included, and undefined means no limit. */
+export interface CompactedRange {
+  readonly begin: Bytes | undefined;
+  readonly end: Bytes | undefined;
+}
+
+/** How far the worker has come with a range. */
+export interface Compaction {
+  readonly range: CompactedRange;
+  /** Number of runs when step 1 began. Later runs are left out, because steady writes would never let the step end. */
+  runs?: number;
+  /** Whether step 3 has begun. */
+  hasMerge?: boolean;
+}
+
+/** Whether a file of these runs may contain a key of the range. */
+export function touchesRange(runs: readonly RunState[], range: CompactedRange): boolean {
+  return runs.some(({ parts }) =>
+    parts.some(({ file }) => sideOf(range, file.smallest) <= 0 && sideOf(range, file.largest) >= 0),
+  );
+}
+
+/** Returns a file that crosses an end of the range; undefined if there is none. */
+export function crossingPart(runs: readonly RunState[], range: CompactedRange): RunPart | undefined {
+  return runs
+    .flatMap(({ parts }) => parts)
+    .find(({ file }) => sideOf(range, file.smallest) !== sideOf(range, file.largest));
+}
+
+/** Copies all rows, and begins a new file at each end of the range. Closes the source. */
+export function cutRows(source: RunSource, range: CompactedRange, writer: RunWriter): void {
+  try {
+    for (let lastSide = -1; source.isValid; source.advance()) {
+      const { bytes, keyStart, keyEnd, recordEnd, sequence } = source;
+      const side = sideOf(range, bytes, keyStart, keyEnd);
+      if (side !== lastSide) writer.endFile();
+      lastSide = side;
+      writer.add(bytes, keyStart, keyEnd, recordEnd, sequence);
+    }
+    writer.endFile();
+  } finally {
+    writer.abandon();
+    source.close();
+  }
+}
+
+/** Divides each run into its files outside and inside of the range. Requires that no file crosses an end of the range. */
+export function divideRuns(
+  runs: readonly RunState[],
+  range: CompactedRange,
+  nextNumber: () => number,
+): { outside: RunState[]; inside: RunState[] } {
+  const outside: RunState[] = [];
+  const inside: RunState[] = [];
+  for (const { id, parts } of runs) {
+    const within = parts.filter(({ file }) => sideOf(range, file.smallest) === 0);
+    const others = parts.filter(({ file }) => sideOf(range, file.smallest) !== 0);
+    if (within.length > 0) inside.push({ id, parts: within });
+    if (others.length > 0) outside.push({ id: nextNumber(), parts: others });
+  }
+  return { outside, inside };
+}
+
+/** Makes one run of the two oldest runs, if their files do not overlap. Requires that no merge is under way. */
+export function joinOldest(runs: readonly RunState[]): readonly RunState[] {
+  const [newer, older] = runs.slice(-2);
+  if (newer === undefined || older === undefined) return runs;
+  const parts = [...newer.parts, ...older.parts].sort((a, b) =>
+    compareBytes(a.file.smallest, b.file.smallest),
+  );
+  const overlaps = parts.some(
+    ({ file }, at) => at > 0 && compareBytes(parts[at - 1]!.file.largest, file.smallest) >= 0,
+  );
+  return overlaps ? runs : [...runs.slice(0, -2), { id: older.id, parts }];
+}
+
+/** Returns -1 for a key before the range, 0 for a key in the range, and 1 for a key after the range. */
+function sideOf({ begin, end }: CompactedRange, bytes: Bytes, keyStart = 0, keyEnd = bytes.length): number {
+  if (begin !== undefined && compareRange(bytes, keyStart, keyEnd, begin) < 0) return -1;
+  return end !== undefined && compareRange(bytes, keyStart, keyEnd, end) > 0 ? 1 : 0;
+}
