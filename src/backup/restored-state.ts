@@ -78,8 +78,6 @@ function writeRow(writer: ByteWriter, { key, value, created, modified, count }: 
     isComplete: true,
     created,
     count,
-    lease: 0,
-    expiry: 0,
     value,
   });
   writer.varint(modified);

@@ -1,5 +1,5 @@
 import type { DecidedStatus } from "../kv/result-status.ts";
-import { visitedKeysMax } from "../kv/state-limits.ts";
+import { leaseKeysMax, leasesMax, visitedKeysMax } from "../kv/state-limits.ts";
 
 /**
  * The effect of a failed call on the data:
@@ -52,6 +52,11 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrNotNumber: "the present value is not a decimal number of 64 bits, for example -12",
   ErrOverflow: "the sum does not fit into 64 bits",
   ErrRevision: "history is already compacted beyond this revision, or the revision does not exist yet",
+  ErrNoLease: "the lease has expired, was revoked, or never existed; grant a new one",
+  ErrLeaseExists: "a lease with this id exists already; choose another id",
+  ErrLeaseLimit:
+    `there would be more than ${leasesMax} leases, more than ${leaseKeysMax} keys with one lease, or too many bytes of ` +
+    "keys with leases; revoke leases, or give the keys a time to live instead",
   ErrTooMuch:
     `it visits more than ${visitedKeysMax} keys, or reads, changes or returns too many bytes; ` +
     "divide it into smaller parts",

@@ -1,3 +1,4 @@
+import { decodeLifetime, endless, withLifetime } from "../kv/key-record.ts";
 import { deletedRow, pageEnd, type RangeRead, recordRow } from "../kv/range-read.ts";
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../lib/codec.ts";
@@ -14,13 +15,25 @@ export class ScannedRecord {
   readonly modified: number;
   /** How often the key was written since it was created; 1 for a new key. */
   readonly count: number;
+  /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
+  declare readonly lease?: string;
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  declare readonly expires?: number;
 
-  constructor(key: Bytes, value: Bytes, created: number, modified: number, count: number) {
+  constructor(
+    key: Bytes,
+    value: Bytes,
+    created: number,
+    modified: number,
+    count: number,
+    lifetime = endless,
+  ) {
     this.key = key;
     this.value = value;
     this.created = created;
     this.modified = modified;
     this.count = count;
+    withLifetime(this, lifetime);
   }
 
   /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -45,13 +58,25 @@ export class KeyVersion {
   readonly created: number;
   /** How often the key was written since it was created; 1 for a new key. */
   readonly count: number;
+  /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
+  declare readonly lease?: string;
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  declare readonly expires?: number;
 
-  constructor(revision: number, isDeleted: boolean, value: Bytes, created: number, count: number) {
+  constructor(
+    revision: number,
+    isDeleted: boolean,
+    value: Bytes,
+    created: number,
+    count: number,
+    lifetime = endless,
+  ) {
     this.revision = revision;
     this.isDeleted = isDeleted;
     this.value = value;
     this.created = created;
     this.count = count;
+    withLifetime(this, lifetime);
   }
 
   /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
@@ -99,7 +124,8 @@ function readKeyRow(payload: ByteReader, mark: number): ScannedRecord {
 function readRecordRow(payload: ByteReader, mark: number): ScannedRecord {
   if (mark !== recordRow) throw unknownMark(mark);
   const [key, value] = [readKept(payload), readKept(payload)];
-  return new ScannedRecord(key, value, payload.varint(), payload.varint(), payload.varint());
+  const lifetime = decodeLifetime(payload);
+  return new ScannedRecord(key, value, payload.varint(), payload.varint(), payload.varint(), lifetime);
 }
 
 function readVersionRow(payload: ByteReader, mark: number): KeyVersion {
@@ -107,8 +133,9 @@ function readVersionRow(payload: ByteReader, mark: number): KeyVersion {
   if (mark === deletedRow) return new KeyVersion(payload.varint(), true, emptyBytes, 0, 0);
   if (mark !== recordRow) throw unknownMark(mark);
   const value = readKept(payload);
+  const lifetime = decodeLifetime(payload);
   const [created, modified, count] = [payload.varint(), payload.varint(), payload.varint()];
-  return new KeyVersion(modified, false, value, created, count);
+  return new KeyVersion(modified, false, value, created, count, lifetime);
 }
 
 function unknownMark(mark: number): DecodeError {

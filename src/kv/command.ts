@@ -9,6 +9,7 @@
  *     03 01 00000000 00000000 00000000 00000000 00000000 00000000 00 01 61 02 62 63
  *     03 03 01000000 00000000 00000000 00000000 00000000 00000000 00 AC 02
  */
+
 import { unreachable } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -24,12 +25,14 @@ import { BootsCommand, checkBoots, encodeBootsCommand } from "./commands/boots.t
 import { ClockCommand, checkClock, encodeClock } from "./commands/clock.ts";
 import { CompactCommand, checkCompact, encodeCompact } from "./commands/compact.ts";
 import { checkDelete, DeleteCommand, encodeDelete } from "./commands/delete.ts";
+import { checkExpire, ExpireCommand, encodeExpire } from "./commands/expire.ts";
 import { checkLevelCommand, encodeLevelCommand, LevelCommand } from "./commands/level.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
+import { decodeRenewals, encodeRenew, type Renewal, RenewCommand } from "./commands/renew.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { testLevel } from "./level.ts";
-import { checkTransaction } from "./transaction/transaction.ts";
+import { checkTransaction, usesLifetimes } from "./transaction/transaction.ts";
 
 export type Command =
   | PutCommand
@@ -39,14 +42,21 @@ export type Command =
   | TransactionCommand
   | LevelCommand
   | CompactCommand
+  | RenewCommand
+  | ExpireCommand
   | TestCommand;
-export type CommandType = Command["type"];
+
+/**
+ * The type of an encoded command. A transaction that uses leases or expiry has a type of its own. So the first bytes of each
+ * command tell its level, and an older server answers that it is too old.
+ */
+type EncodedType = Command["type"] | "timed-transaction";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
  * another type.
  */
-const typeNumbers: Record<CommandType, number> = {
+const typeNumbers: Record<EncodedType, number> = {
   test: 0,
   put: 1,
   delete: 2,
@@ -55,14 +65,17 @@ const typeNumbers: Record<CommandType, number> = {
   transaction: 5,
   level: 6,
   compact: 7,
+  "timed-transaction": 8,
+  renew: 9,
+  expire: 10,
 };
-const typesByNumber: readonly (CommandType | undefined)[] = typesInOrder();
+const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
 /**
  * The level that introduced each type. The level of a cluster is a number that only rises. It says which commands the log
  * may contain. So no log holds a command of a higher level than its cluster has.
  */
-const typeLevels: Record<CommandType, number> = {
+const typeLevels: Record<EncodedType, number> = {
   test: testLevel,
   put: 1,
   delete: 1,
@@ -71,6 +84,9 @@ const typeLevels: Record<CommandType, number> = {
   transaction: 2,
   level: 1,
   compact: 2,
+  "timed-transaction": 3,
+  renew: 3,
+  expire: 3,
 };
 
 /**
@@ -80,8 +96,8 @@ const typeLevels: Record<CommandType, number> = {
 const levelsByNumber = levelsInOrder();
 
 /** Returns the level that a cluster must have reached before its log may contain this command. */
-export function levelOf(command: Pick<Command, "type">): number {
-  return typeLevels[command.type];
+export function levelOf(command: Command): number {
+  return typeLevels[encodedTypeOf(command)];
 }
 
 /**
@@ -96,7 +112,7 @@ export function levelOfType(bytes: Bytes): number {
 }
 
 export function encodeCommand(writer: ByteWriter, command: Command): void {
-  encodeHead(writer, typeNumbers[command.type], command);
+  encodeHead(writer, typeNumbers[encodedTypeOf(command)], command);
   switch (command.type) {
     case "put":
       return encodePut(writer, command);
@@ -112,6 +128,10 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
       return encodeLevelCommand(writer, command);
     case "compact":
       return encodeCompact(writer, command);
+    case "renew":
+      return encodeRenew(writer, command);
+    case "expire":
+      return encodeExpire(writer, command);
     case "test":
       return;
     default:
@@ -137,6 +157,27 @@ export function compactCommand(revision: number, timeMs: number): Bytes {
   return writer.take();
 }
 
+/** Returns the encoded command with which a client renews from 1 to `renewalsMax` leases. */
+export function renewCommand(leases: readonly string[]): Bytes {
+  const ids = new ByteWriter();
+  for (const id of leases) ids.id(id);
+  return joinedRenewCommand([{ principal: 0, ids: ids.view() }]);
+}
+
+/** Returns the encoded command that contains the renewals of several requests. */
+export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
+  const writer = new ByteWriter(64);
+  encodeCommand(writer, { type: "renew", timeMs: 0, session: undefined, ...nobody, renewals });
+  return writer.take();
+}
+
+/** Returns the encoded command `expire`. `timeMs` is the present lease time, and `upToMs` the present wall time. */
+export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
+  const writer = new ByteWriter(48);
+  encodeCommand(writer, { type: "expire", timeMs, session: undefined, ...nobody, upToMs, count });
+  return writer.take();
+}
+
 /**
  * Decodes a command. Keys and values are views of `bytes`. Throws DecodeError when the bytes are not exactly one command.
  */
@@ -159,7 +200,7 @@ export function checkCommand(bytes: Bytes): void {
   reader.end();
 }
 
-function decodeBody(type: CommandType, reader: ByteReader): Command {
+function decodeBody(type: EncodedType, reader: ByteReader): Command {
   switch (type) {
     case "put":
       return new PutCommand(reader);
@@ -170,11 +211,19 @@ function decodeBody(type: CommandType, reader: ByteReader): Command {
     case "boots":
       return new BootsCommand(reader);
     case "transaction":
-      return new TransactionCommand(reader);
+    case "timed-transaction": {
+      const command = new TransactionCommand(reader);
+      checkTransactionType(type, usesLifetimes(command.transaction));
+      return command;
+    }
     case "level":
       return new LevelCommand(reader);
     case "compact":
       return new CompactCommand(reader);
+    case "renew":
+      return new RenewCommand(reader);
+    case "expire":
+      return new ExpireCommand(reader);
     case "test":
       return new TestCommand(reader);
     default:
@@ -182,7 +231,7 @@ function decodeBody(type: CommandType, reader: ByteReader): Command {
   }
 }
 
-function checkBody(type: CommandType, reader: ByteReader): void {
+function checkBody(type: EncodedType, reader: ByteReader): void {
   switch (type) {
     case "put":
       return checkPut(reader);
@@ -193,11 +242,17 @@ function checkBody(type: CommandType, reader: ByteReader): void {
     case "boots":
       return checkBoots(reader);
     case "transaction":
-      return checkTransaction(reader);
+    case "timed-transaction":
+      return checkTransactionType(type, checkTransaction(reader));
     case "level":
       return checkLevelCommand(reader);
     case "compact":
       return checkCompact(reader);
+    case "renew":
+      decodeRenewals(reader);
+      return;
+    case "expire":
+      return checkExpire(reader);
     case "test":
       return;
     default:
@@ -205,21 +260,34 @@ function checkBody(type: CommandType, reader: ByteReader): void {
   }
 }
 
-function decodeType(reader: ByteReader): CommandType {
+function encodedTypeOf(command: Command): EncodedType {
+  return command.type === "transaction" && usesLifetimes(command.transaction)
+    ? "timed-transaction"
+    : command.type;
+}
+
+function checkTransactionType(type: EncodedType, isTimed: boolean): void {
+  if (isTimed !== (type === "timed-transaction"))
+    throw new DecodeError(
+      `a transaction ${isTimed ? "with" : "without"} leases or expiry has the type ${typeNumbers[type]}`,
+    );
+}
+
+function decodeType(reader: ByteReader): EncodedType {
   const number = decodeTypeNumber(reader);
   const type = typesByNumber[number];
   if (type === undefined) throw new DecodeError(`a command has the unknown type ${number}`);
   return type;
 }
 
-function typesInOrder(): (CommandType | undefined)[] {
-  const types: (CommandType | undefined)[] = [];
-  for (const type of Object.keys(typeNumbers) as CommandType[]) types[typeNumbers[type]] = type;
+function typesInOrder(): (EncodedType | undefined)[] {
+  const types: (EncodedType | undefined)[] = [];
+  for (const type of Object.keys(typeNumbers) as EncodedType[]) types[typeNumbers[type]] = type;
   return types;
 }
 
 function levelsInOrder(): Float64Array {
   const levels = new Float64Array(256).fill(Number.POSITIVE_INFINITY);
-  for (const type of Object.keys(typeNumbers) as CommandType[]) levels[typeNumbers[type]] = typeLevels[type];
+  for (const type of Object.keys(typeNumbers) as EncodedType[]) levels[typeNumbers[type]] = typeLevels[type];
   return levels;
 }

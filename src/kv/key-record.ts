@@ -1,13 +1,25 @@
 /**
- * The record of a key in a message to a client: the value, the revisions at which the key was created and last modified, and
- * the number of its versions.
+ * The record of a key in a message to a client: the value, the revisions at which the key was created and last modified, the
+ * number of its versions, and its lease and expiry.
  *
- *     record := value bytes, created varint, modified varint, count varint
+ *     record   := value bytes, [0, lifetime], created varint, modified varint, count varint
+ *     lifetime := flags u8 (1 lease, 2 expires), [lease id], [expires varint]
+ *
+ * `created` is never 0, so a 0 announces the lifetime. Example, the value "a", put once at revision 2, which expires at time
+ * 300: 01 61 00 02 AC 02 02 02 01.
  */
-import type { KeyRecord } from "../leveldb/record.ts";
-import type { ByteReader, ByteWriter } from "../lib/codec.ts";
+import { type KeyRecord, type Lifetime, withLifetime } from "../leveldb/record.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { checkTime } from "./command-head.ts";
 
-export type { KeyRecord };
+export { type KeyRecord, type Lifetime, withLifetime };
+
+const lifetimeMark = 0;
+const leaseFlag = 1;
+const expiresFlag = 2;
+
+/** The lifetime of a key that stays until a client deletes it. */
+export const endless: Lifetime = { lease: undefined, expires: undefined };
 
 export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
   writer.bytes(record.value);
@@ -16,6 +28,13 @@ export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
 
 /** Writes the part of a record after the value. */
 export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">): void {
+  const { lease, expires } = record;
+  if (lease !== undefined || expires !== undefined) {
+    writer.u8(lifetimeMark);
+    writer.u8((lease === undefined ? 0 : leaseFlag) | (expires === undefined ? 0 : expiresFlag));
+    if (lease !== undefined) writer.id(lease);
+    if (expires !== undefined) writer.varint(expires);
+  }
   writer.varint(record.created);
   writer.varint(record.modified);
   writer.varint(record.count);
@@ -23,10 +42,23 @@ export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">)
 
 /** Decodes a record. The value is a part of the encoded bytes, not a copy. Throws DecodeError. */
 export function decodeKeyRecord(reader: ByteReader): KeyRecord {
+  const value = reader.bytes();
+  const lifetime = decodeLifetime(reader);
+  return withLifetime(
+    { value, created: reader.varint(), modified: reader.varint(), count: reader.varint() },
+    lifetime,
+  );
+}
+
+/** Reads the part of a record between the value and `created`. Throws DecodeError. */
+export function decodeLifetime(reader: ByteReader): Lifetime {
+  if (reader.source[reader.offset] !== lifetimeMark) return endless;
+  reader.u8();
+  const flags = reader.u8();
+  if (flags === 0 || flags > (leaseFlag | expiresFlag))
+    throw new DecodeError(`a record has the unknown flags ${flags}`);
   return {
-    value: reader.bytes(),
-    created: reader.varint(),
-    modified: reader.varint(),
-    count: reader.varint(),
+    lease: (flags & leaseFlag) === 0 ? undefined : reader.id(),
+    expires: (flags & expiresFlag) === 0 ? undefined : checkTime(reader.varint()),
   };
 }

@@ -2,18 +2,24 @@
  * The keys of the store. The first byte of a key says what the row contains. The rows of `x` belong to this node alone. All
  * other rows are replicated, and belong to a snapshot.
  *
+ *     a  attached keys: the keys of each lease             l  leases
  *     b  boots: the starts of the members' processes       m  meta: level, revision, clock and hash of the state
  *     c  configuration: the list of the members            s  sessions of clients
- *     e  events: which keys have changed                   x  local
- *     k  keys of clients
+ *     e  events: which keys have changed                   t  times at which keys may expire
+ *     k  keys of clients                                   x  local
  *
- * Later versions will use `a` for keys with a lease, `l` for leases, `t` for deadlines and `u` for users.
+ * A later version will use `u` for users.
  */
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 
 /** The first byte of the keys of events: see history/event-row.ts. */
 export const eventPrefix = 0x65;
+/** The first bytes of the keys of leases and of their attached keys: see lease/lease-rows.ts. */
+export const leasePrefix = 0x6c;
+export const attachedPrefix = 0x61;
+/** The first byte of the keys of the expiry index: see expiry/expiry-index.ts. */
+export const expiryPrefix = 0x74;
 const userByte = 0x6b;
 const sessionByte = 0x73;
 

@@ -47,6 +47,13 @@ export function writePage(
   output.bytes(rangeReadBytes({ ...read, revision: at, limit, ...rest }));
 }
 
+/** Whether a page that has visited `visits` keys and has `bytes` bytes may visit one more key. */
+export function mayVisit(visits: number, bytes: number, limits: PageLimits): boolean {
+  if (visits === 0) return true;
+  if (visits >= visitsMax || bytes >= limits.bytesMax) return false;
+  return visits % visitsPerCheck !== 0 || limits.hasTime();
+}
+
 /** Writes the rows of a page. */
 class PageWriter {
   /** The number of keys that were found. */
@@ -148,10 +155,7 @@ class PageWriter {
   }
 
   #mayVisit(): boolean {
-    const visits = this.#visits++;
-    if (visits === 0) return true;
-    if (visits >= visitsMax || this.#output.length - this.#start >= this.#limits.bytesMax) return false;
-    return visits % visitsPerCheck !== 0 || this.#limits.hasTime();
+    return mayVisit(this.#visits++, this.#output.length - this.#start, this.#limits);
   }
 
   /** Counts a key, and writes its row. Returns false, and does nothing, when the page has no room for the row. */

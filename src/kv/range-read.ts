@@ -2,8 +2,8 @@
  * A read of many keys. It is answered in pages. Each page contains the request for the next page, so a server keeps nothing
  * between two pages, and any member can answer the next one.
  *
- *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions), flags u8 (1 reverse, 2 list of keys),
- *                   revision varint, limit varint, bytesMax varint, range | keys
+ *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts),
+ *                   flags u8 (1 reverse, 2 list of keys), revision varint, limit varint, bytesMax varint, range | keys
  *     keys       := count varint, (key bytes)*
  *     page       := revision varint, row*, 0, count varint, hasNext u8 (0 or 1), [next bytes]
  *     row        := 1, key bytes, [record]                    without a record when only keys are read
@@ -21,7 +21,7 @@ import { visitedKeysMax } from "./state-limits.ts";
 
 export interface RangeRead {
   /** What to return. `versions` are all versions of one key that are still kept, the newest first. */
-  readonly reads: "records" | "keys" | "count" | "versions";
+  readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
   /** Whether to begin with the last key of the range. */
   readonly isReverse: boolean;
   /**
@@ -68,7 +68,7 @@ export const listKeysMax = visitedKeysMax;
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 
-const kinds = ["records", "keys", "count", "versions"] as const;
+const kinds = ["records", "keys", "count", "versions", "leases", "lease-keys"] as const;
 const reverseFlag = 1;
 const listFlag = 2;
 export const pageEnd = 0;
@@ -100,6 +100,8 @@ export function decodeRangeRead(reader: ByteReader): RangeRead {
   const keys = (flags & listFlag) === 0 ? decodeRange(reader) : decodeKeys(reader);
   if (reads === "versions" && !(isList(keys) && keys.length === 1))
     throw new DecodeError("versions are read of exactly one key");
+  if (isAboutLeases({ reads }) && flags + revision + limit > 0)
+    throw new DecodeError("leases are read forward, as a range of the present state, and without a limit");
   return { reads, isReverse: (flags & reverseFlag) !== 0, revision, limit, bytesMax, keys };
 }
 
@@ -119,6 +121,10 @@ export function decodePage(reader: ByteReader, reads: RangeRead["reads"]): Page 
   const count = reader.varint();
   const next = reader.u8() === 0 ? undefined : reader.bytes();
   return { revision, rows, count, next };
+}
+
+export function isAboutLeases({ reads }: Pick<RangeRead, "reads">): boolean {
+  return reads === "leases" || reads === "lease-keys";
 }
 
 export function isList(keys: RangeRead["keys"]): keys is readonly Bytes[] {

@@ -24,6 +24,9 @@
  * - `ErrFutureRevision` the revision to read is newer than the present one
  * - `ErrRevision`       history cannot be compacted up to this revision: it is gone already, or does not exist yet; nothing
  *                       was changed
+ * - `ErrNoLease`        the lease has expired, was revoked, or never existed; nothing was changed
+ * - `ErrLeaseExists`    a lease with this id exists already; nothing was changed
+ * - `ErrLeaseLimit`     there would be too many leases, or too many keys with a lease; nothing was changed
  */
 export const statuses = [
   "OK",
@@ -47,6 +50,9 @@ export const statuses = [
   "ErrCompacted",
   "ErrFutureRevision",
   "ErrRevision",
+  "ErrNoLease",
+  "ErrLeaseExists",
+  "ErrLeaseLimit",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -74,6 +80,9 @@ const decided = {
   ErrCompacted: false,
   ErrFutureRevision: false,
   ErrRevision: true,
+  ErrNoLease: true,
+  ErrLeaseExists: true,
+  ErrLeaseLimit: true,
 } as const satisfies Record<Status, boolean>;
 
 export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends true ? Each : never }[Status];

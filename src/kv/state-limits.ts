@@ -60,3 +60,23 @@ export const returnedBytesMax = 16 * 1024 * 1024;
 export const transactionPartsMax = 2 * visitedKeysMax;
 /** Transactions may be nested at most this many levels deep. The outermost transaction is the first level. */
 export const transactionDepthMax = 8;
+/** The shortest time to live of a key or a lease, in ms. A write takes a few milliseconds itself. */
+export const ttlMsMin = 10;
+/** The longest time to live of a key or a lease, in ms: 10 years with their leap days. */
+export const ttlMsMax = 3653 * 86_400_000;
+/** At most this many leases exist at the same time. Each takes about 200 bytes of memory. */
+export const leasesMax = 500_000;
+/** The maximum number of keys of one lease. One command must be able to delete them all. */
+export const leaseKeysMax = visitedKeysMax;
+/** About how many bytes of memory a key of a lease takes in addition to its own bytes. */
+export const attachedOverheadBytes = 128;
+/** The maximum number of bytes of the keys of one lease, with `attachedOverheadBytes` for each. Values do not count. */
+export const leaseKeyBytesMax = 8 * 1024 * 1024;
+/** The same limit for the keys of all leases together. Each replica has these keys in memory. */
+export const attachedBytesMax = 128 * 1024 * 1024;
+/** One command renews at most this many leases. That takes about 2 ms. */
+export const renewalsMax = 1024;
+/** One command `expire` looks at no more than this many leases and keys, besides the keys of its last lease. */
+export const expireCountMax = 4096;
+/** A command `expire` ends early after this many bytes of keys and values. */
+export const expireBytesMax = 4 * 1024 * 1024;

@@ -1,5 +1,5 @@
 import { assert, unreachable } from "../lib/assert.ts";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
@@ -12,8 +12,11 @@ import { executeCompact } from "./commands/compact.ts";
 import { executeDelete } from "./commands/delete.ts";
 import { executeLevel } from "./commands/level.ts";
 import { executePut } from "./commands/put.ts";
+import { RenewExecution } from "./commands/renew.ts";
 import { executeTest } from "./commands/test.ts";
-import { type TransactionCommand, TransactionExecution } from "./commands/transaction.ts";
+import { TransactionExecution } from "./commands/transaction.ts";
+import { type Execution, stepBytes } from "./execution.ts";
+import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { Event } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
 import type { KeyRecord } from "./key-record.ts";
@@ -26,31 +29,34 @@ import {
   sessionPrefix,
   userKey,
 } from "./keys.ts";
-import { checkLevel, historyLevel, supportedLevel } from "./level.ts";
+import { writeLeasePage } from "./lease/lease-page.ts";
+import type { LeaseTable } from "./lease/lease-table.ts";
+import { checkLevel, historyLevel, leaseLevel, supportedLevel } from "./level.ts";
 import { type PageLimits, writePage } from "./page-writer.ts";
-import type { RangeRead } from "./range-read.ts";
+import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State } from "./state.ts";
 import type { Store } from "./store.ts";
 
-/** A transaction that is being applied. */
+/** The commands that may take long. */
+type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "expire" }>;
+
+/** A long command that is being applied. */
 interface Running {
   readonly index: number;
   readonly data: Bytes;
-  readonly command: TransactionCommand;
-  readonly execution: TransactionExecution;
+  readonly command: LongCommand;
+  readonly execution: Execution;
 }
 
 /**
- * After this many steps of transactions, `applyCommand` returns, even if the transaction is not finished. So its caller can
+ * After this many steps of long commands, `applyCommand` returns, even if the command is not finished. So its caller can
  * look at the clock, and go on in a later turn of the event loop. A step looks at one key of the store. All these steps
  * together take less than a millisecond.
  */
 const sliceSteps = 256;
-/** To read or write this many bytes takes as long as one step. So it counts as one more step. */
-const stepBytes = 4096;
 
 /**
  * The replicated state machine: a deterministic function of the log. Replicas that applied the same entries hold the same
@@ -66,9 +72,9 @@ export class StateMachine {
   #sessions = new SessionTable();
   #applied = 0;
   #hash = 0;
-  /** The transaction that has begun and is not applied yet. Until its end no other entry is applied. */
+  /** The long command that has begun and is not applied yet. Until its end no other entry is applied. */
   #running: Running | undefined;
-  /** How many more steps transactions may make before the caller gets control again: see `sliceSteps`. */
+  /** How many more steps long commands may make before the caller gets control again: see `sliceSteps`. */
   #stepsLeft = sliceSteps;
 
   /**
@@ -98,6 +104,8 @@ export class StateMachine {
       state.wallOffsetMs = meta.wallMs - meta.clockMs;
       state.compactRevision = meta.compactRevision;
       state.events.load(meta.historyBytes);
+      state.expiries.walkFrom = meta.walkFrom;
+      if (meta.level >= leaseLevel) state.leases.load();
       store.raiseHistoryFloor(meta.compactRevision);
       this.#hash = meta.hash;
       this.#sessions = new SessionTable(meta.bornFloorMs);
@@ -192,6 +200,15 @@ export class StateMachine {
     return this.#state.bootsChanges;
   }
 
+  get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf"> {
+    return this.#state.leases;
+  }
+
+  /** No key expires before this wall time, in ms since 1970. Infinity when no key has a time to live. */
+  get firstExpiryMs(): number {
+    return this.#state.expiries.firstMs;
+  }
+
   get sessionCount(): number {
     return this.#sessions.size;
   }
@@ -218,8 +235,8 @@ export class StateMachine {
         return this.#noteResult(data, answer);
       }
     }
-    if (command.type === "transaction") {
-      this.#running = { index, data, command, execution: new TransactionExecution(state, command) };
+    if (command.type === "transaction" || command.type === "renew" || command.type === "expire") {
+      this.#running = { index, data, command, execution: begin(state, command) };
       return this.#run(this.#running);
     }
     this.#advance(index);
@@ -264,9 +281,10 @@ export class StateMachine {
 
   /**
    * Reads one page of many keys, and writes it to `output`. Requires a revision from `compactRevision` to the present one,
-   * or 0 for the present state.
+   * or 0 for the present state. A page of leases counts their remaining times from the lease time `leaseMs`.
    */
-  writePage(output: ByteWriter, read: RangeRead, limits: PageLimits): void {
+  writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
+    if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
     const { store, level, revision } = this.#state;
     // At level 1, only the present state can be read. So hide the older versions that the store may still have.
     if (level < historyLevel) store.raiseHistoryFloor(revision);
@@ -310,6 +328,7 @@ export class StateMachine {
       hash: this.#hash,
       compactRevision: this.compactRevision,
       historyBytes: events.bytes,
+      walkFrom: this.#state.expiries.walkFrom,
     };
     store.put(metaKey, encodeMeta(meta), revision);
     return true;
@@ -353,19 +372,26 @@ export class StateMachine {
     this.#running = undefined;
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
-    const result = execution.finish((key, value) => {
+    const result = execution.finish((key, value, { lease, expires }) => {
       this.#hash = mix(crc32(key, this.#hash), value === undefined ? 0 : value.length + 1);
       if (value !== undefined) this.#hash = crc32(value, this.#hash);
+      if (lease !== undefined) this.#hash = crc32(toUtf8(lease), this.#hash);
+      if (expires !== undefined) this.#hash = mix(this.#hash, expires);
     });
-    this.#stepsLeft -= 1 + execution.changedBytes / stepBytes;
+    this.#stepsLeft -= 1 + execution.finishSteps;
     const { session, principal } = command;
     if (session !== undefined) this.#sessions.record(session, principal, index, state.clockMs, result);
     return this.#noteResult(data, result);
   }
 }
 
+function begin(state: State, command: LongCommand): Execution {
+  if (command.type === "transaction") return new TransactionExecution(state, command);
+  return command.type === "renew" ? new RenewExecution(state, command) : new ExpireExecution(state, command);
+}
+
 /** Runs a command that is short enough to be applied at once. */
-function execute(state: State, command: Exclude<Command, TransactionCommand>): Result {
+function execute(state: State, command: Exclude<Command, LongCommand>): Result {
   switch (command.type) {
     case "put":
       return executePut(state, command);
@@ -409,7 +435,7 @@ function decodeOrStop(index: number, data: Bytes): Command {
 
 const emptyMeta: Meta = {
   ...{ level: 1, revision: 1, clockMs: 0, wallMs: 0, bornFloorMs: 0, hash: 0 },
-  ...{ compactRevision: 1, historyBytes: 0 },
+  ...{ compactRevision: 1, historyBytes: 0, walkFrom: emptyBytes },
 };
 
 /** The version of the format in which the state machine stores its state. A build reads only its own version. */
@@ -427,14 +453,17 @@ interface Meta {
   readonly compactRevision: number;
   /** The approximate size of all changes since the history began, in bytes. */
   readonly historyBytes: number;
+  /** Where the next walk through the expiry index begins: see `ExpiryIndex`. */
+  readonly walkFrom: Bytes;
 }
 
 /**
  * meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *            hash u32, [history]
+ *            hash u32, [history], [expiry]
  * history := compactRevision varint, historyBytes varint            from level 2 on
+ * expiry  := walkFrom bytes                                         from level 3 on
  *
- * At level 1 the record stays as it was, so that the build before this one can still be used.
+ * At each level the record stays as it was, so that the builds of this level can still be used.
  */
 export function encodeMeta(meta: Meta): Bytes {
   const writer = new ByteWriter(32);
@@ -449,6 +478,7 @@ export function encodeMeta(meta: Meta): Bytes {
     writer.varint(meta.compactRevision);
     writer.varint(meta.historyBytes);
   }
+  if (meta.level >= leaseLevel) writer.bytes(meta.walkFrom);
   return writer.take();
 }
 
@@ -478,6 +508,7 @@ export function readMeta(store: Pick<Store, "get">, supported = supportedLevel):
     hash: reader.u32(),
     compactRevision: level < historyLevel ? revision : reader.varint(),
     historyBytes: level < historyLevel ? 0 : reader.varint(),
+    walkFrom: level < leaseLevel ? emptyBytes : reader.bytes(),
   };
   reader.end();
   return meta;

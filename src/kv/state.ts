@@ -1,5 +1,7 @@
 import type { BootRow } from "./boots.ts";
+import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import { EventLog } from "./history/event-log.ts";
+import { LeaseTable } from "./lease/lease-table.ts";
 import type { Store } from "./store.ts";
 
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
@@ -18,6 +20,9 @@ export interface State {
   compactRevision: number;
   /** Which keys were changed by which revision. From level 2 on, each change of a key is noted there. */
   readonly events: EventLog;
+  readonly leases: LeaseTable;
+  /** Tells when to look at the keys that have a time to live. */
+  readonly expiries: ExpiryIndex;
   /** The lease time of the last command, in ms. Lease time runs only while a leader works, and never goes back. */
   clockMs: number;
   /** Wall time minus lease time, in ms. Lease time is a clock of the cluster that runs only while a leader works. */
@@ -34,5 +39,11 @@ export function emptyState(store: Store, supportedLevel: number): State {
   return Object.assign(clocks, {
     ...{ store, supportedLevel, level: 1, revision: 1, compactRevision: 1 },
     ...{ boots: new Map(), bootsChanges: 0, events: new EventLog(store, clocks) },
+    ...{ leases: new LeaseTable(store), expiries: new ExpiryIndex(store) },
   });
+}
+
+/** Returns the wall time of the next command, which carries the lease time `timeMs`, in ms since 1970. */
+export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
+  return Math.max(clockMs, timeMs) + wallOffsetMs;
 }

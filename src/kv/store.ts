@@ -1,5 +1,5 @@
 import type { KeyVersion } from "../leveldb/read/key-versions.ts";
-import type { KeyRecord } from "../leveldb/record.ts";
+import type { KeyRecord, Lifetime } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
 /** The methods of LevelDB that the state machine uses. The sequence number of a change is the revision of the database. */
@@ -8,7 +8,7 @@ export interface Store {
   getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
   /** Returns the versions of a key that the store still has, newest first. */
   versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
-  put(key: Bytes, value: Bytes, sequence: number): void;
+  put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;
   delete(key: Bytes, sequence: number): void;
   /** Makes this the oldest sequence number at which the store can be read. Does nothing if the present one is higher. */
   raiseHistoryFloor(sequence: number): void;

@@ -34,7 +34,7 @@ import {
 import { KeyVersions } from "./read/key-versions.ts";
 import { MergingIterator } from "./read/merging-iterator.ts";
 import { View } from "./read/view.ts";
-import type { KeyRecord } from "./record.ts";
+import type { KeyRecord, Lifetime } from "./record.ts";
 import { checkReadable, isVersioned, type Retention } from "./retention.ts";
 import { BlockCache } from "./run/block-cache.ts";
 import { RunFolder, type StoreEnv } from "./run/run-folder.ts";
@@ -240,9 +240,9 @@ export class LevelDB {
    * `Install.finish`). With `autoFlush` the call may wait for the worker. If it throws the worker's error, the write is
    * in memory but will not become durable.
    */
-  put(key: Bytes, value: Bytes, sequence = this.#sequence + 1): void {
+  put(key: Bytes, value: Bytes, sequence = this.#sequence + 1, lifetime?: Lifetime): void {
     this.#beginWrite(sequence);
-    this.#memtable.put(key, value, sequence);
+    this.#memtable.put(key, value, sequence, lifetime);
     if (this.#autoFlush) this.#endWrite();
   }
 

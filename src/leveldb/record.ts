@@ -1,9 +1,9 @@
 /**
  * A record is what the store keeps for one version of a key.
  *
- *     record  = format:u8 flags:u8 [created:varint count:varint] [lease:varint] [expiry:varint] value
+ *     record  = format:u8 flags:u8 [created:varint count:varint] [lease:8 bytes] [expires:varint] value
  *     format  = 1
- *     flags   = 1 tombstone | 2 complete | 4 lease is present | 8 expiry is present
+ *     flags   = 1 tombstone | 2 complete | 4 lease is present | 8 expires is present
  *     value   = the rest of the bytes; a tombstone has none
  *
  * A tombstone marks a deleted key. It has no `created` and no `count`, and is always `01 03`. Example of a put: the
@@ -15,11 +15,19 @@
  * **complete** when it covers all puts since the key was created. Merges and `LevelDB.getRecord` combine the records of
  * a key (`foldLife`).
  */
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
-import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { type Bytes, emptyBytes, fromHex } from "../lib/bytes.ts";
+import { ByteReader, DecodeError } from "../lib/codec.ts";
+
+/** Says when a key ends by itself. The store only keeps these fields. Its owner deletes the key. */
+export interface Lifetime {
+  /** The id of the lease with which the key ends, 16 hexadecimal digits. Absent when the key has no lease. */
+  readonly lease?: string | undefined;
+  /** The time at which the key expires, in ms since 1970. Absent when the key has no time to live. */
+  readonly expires?: number | undefined;
+}
 
 /** The value of a key and its metadata. */
-export interface KeyRecord {
+export interface KeyRecord extends Lifetime {
   readonly value: Bytes;
   /** The sequence number of the put that created the key: the first put, or the first one after a deletion. */
   readonly created: number;
@@ -44,10 +52,6 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
    * tombstone.
    */
   readonly count: number;
-  /** Reserved for a later version of the program. Always 0 now. */
-  readonly lease: number;
-  /** Reserved for a later version of the program. Always 0 now. */
-  readonly expiry: number;
 }
 
 /**
@@ -70,45 +74,59 @@ const leaseFlag = 4;
 const expiryFlag = 8;
 const allFlags = 15;
 const headerBytes = 2;
-/** Largest size of a record without its value, in bytes: format, flags and four varints. */
-const overheadBytesMax = headerBytes + 4 * 8;
+const leaseBytes = 8;
 
 export const tombstoneRecord: Bytes = new Uint8Array([recordFormat, tombstoneFlag | completeFlag]);
 
 export function encodeRecord(record: StoredRecord): Bytes {
   if (record.isTombstone) return tombstoneRecord;
-  const writer = new ByteWriter(overheadBytesMax + record.value.length);
-  writer.u8(recordFormat);
-  writer.u8(
-    (record.isComplete ? completeFlag : 0) |
-      (record.lease === 0 ? 0 : leaseFlag) |
-      (record.expiry === 0 ? 0 : expiryFlag),
-  );
-  writer.varint(record.created);
-  writer.varint(record.count);
-  if (record.lease !== 0) writer.varint(record.lease);
-  if (record.expiry !== 0) writer.varint(record.expiry);
-  writer.raw(record.value);
-  return writer.view();
+  const valueAt = putHeaderBytes(record, record);
+  const bytes = new Uint8Array(valueAt + record.value.length);
+  writePutHeader(bytes, 0, record, record);
+  bytes.set(record.value, valueAt);
+  return bytes;
 }
 
 /**
  * Returns the size of the header that `writePutHeader` writes, in bytes. The header is the part of a put's record
  * before the value.
  */
-export function putHeaderBytes(life: Life): number {
-  return headerBytes + varintBytes(life.created) + varintBytes(life.count);
+export function putHeaderBytes(life: Life, lifetime?: Lifetime): number {
+  const bytes = headerBytes + varintBytes(life.created) + varintBytes(life.count);
+  if (lifetime === undefined) return bytes;
+  const { lease, expires } = lifetime;
+  return bytes + (lease === undefined ? 0 : leaseBytes) + (expires === undefined ? 0 : varintBytes(expires));
 }
 
 /**
  * Writes the header of a put's record at `offset`. The caller writes the value after it. Header and value are then the
  * same bytes that `encodeRecord` returns.
  */
-export function writePutHeader(target: Bytes, offset: number, life: Life): void {
+export function writePutHeader(target: Bytes, offset: number, life: Life, lifetime?: Lifetime): void {
   target[offset] = recordFormat;
   target[offset + 1] = life.isComplete ? completeFlag : 0;
   const next = writeVarint(target, offset + headerBytes, life.created);
-  writeVarint(target, next, life.count);
+  let at = writeVarint(target, next, life.count);
+  if (lifetime?.lease !== undefined) {
+    target[offset + 1]! |= leaseFlag;
+    target.set(fromHex(lifetime.lease)!, at);
+    at += leaseBytes;
+  }
+  if (lifetime?.expires !== undefined) {
+    target[offset + 1]! |= expiryFlag;
+    writeVarint(target, at, lifetime.expires);
+  }
+}
+
+/** Adds those fields of `lifetime` that are present to a new record, and returns the record. */
+export function withLifetime<Fields extends object>(
+  record: Fields,
+  { lease, expires }: Lifetime,
+): Fields & Lifetime {
+  const changed: { lease?: string; expires?: number } = record;
+  if (lease !== undefined) changed.lease = lease;
+  if (expires !== undefined) changed.expires = expires;
+  return record;
 }
 
 /** Decodes a record. The value is a view of `bytes`. Throws DecodeError if `bytes` is not a record. */
@@ -118,8 +136,8 @@ export function decodeRecord(bytes: Bytes): StoredRecord {
   const reader = new ByteReader(bytes, headerBytes);
   const created = isTombstone ? 0 : reader.varint();
   const count = isTombstone ? 0 : reader.varint();
-  const lease = (flags & leaseFlag) === 0 ? 0 : reader.varint();
-  const expiry = (flags & expiryFlag) === 0 ? 0 : reader.varint();
+  const lease = (flags & leaseFlag) === 0 ? undefined : reader.id();
+  const expires = (flags & expiryFlag) === 0 ? undefined : reader.varint();
   if (isTombstone) reader.end();
   return {
     isTombstone,
@@ -127,7 +145,7 @@ export function decodeRecord(bytes: Bytes): StoredRecord {
     created,
     count,
     lease,
-    expiry,
+    expires,
     value: isTombstone ? emptyBytes : reader.rest(),
   };
 }
@@ -199,6 +217,8 @@ interface StoredPlace extends MutableLife {
   isDeleted: boolean;
   valueStart: number;
   valueEnd: number;
+  lease: string | undefined;
+  expires: number | undefined;
 }
 
 /**
@@ -211,20 +231,24 @@ export function readStored(bytes: Bytes, start: number, end: number, place: Stor
   place.valueStart = place.isDeleted ? end : valueStart(bytes, start);
   place.valueEnd = end;
   if (place.valueStart > end) throw new DecodeError("a record ends inside its header");
+  const hasLifetime = (bytes[start + 1]! & (leaseFlag | expiryFlag)) !== 0;
+  const lifetime = hasLifetime ? decodeRecord(bytes.subarray(start, end)) : undefined;
+  place.lease = lifetime?.lease;
+  place.expires = lifetime?.expires;
 }
 
 /** Returns the offset of the value of the record at `offset`. Requires a valid record that is not a tombstone. */
 export function valueStart(bytes: Bytes, offset: number): number {
   const flags = bytes[offset + 1]!;
-  let fields = 2;
-  if ((flags & leaseFlag) !== 0) fields++;
-  if ((flags & expiryFlag) !== 0) fields++;
-  let at = offset + headerBytes;
-  for (; fields > 0; fields--) {
-    while (bytes[at]! >= 0x80) at++;
-    at++;
-  }
-  return at;
+  let at = afterVarint(bytes, afterVarint(bytes, offset + headerBytes));
+  if ((flags & leaseFlag) !== 0) at += leaseBytes;
+  return (flags & expiryFlag) === 0 ? at : afterVarint(bytes, at);
+}
+
+function afterVarint(bytes: Bytes, offset: number): number {
+  let at = offset;
+  while (bytes[at]! >= 0x80) at++;
+  return at + 1;
 }
 
 /** Marks the encoded record at `offset` as complete: it covers all puts since the key was created. */

@@ -13,7 +13,7 @@
  * Each format that uses this encoding has its own version number.
  */
 import { assert } from "./assert.ts";
-import { type Bytes, copyRange, emptyBytes, fromHex, toHex, toUtf8 } from "./bytes.ts";
+import { type Bytes, copyRange, emptyBytes, fromHex, toUtf8 } from "./bytes.ts";
 
 /**
  * The bytes do not have the expected form. ByteReader throws this error, and the code that received the bytes catches
@@ -28,6 +28,7 @@ export class DecodeError extends Error {
  * range.
  */
 const utf8Slice = Buffer.prototype.utf8Slice;
+const hexSlice = Buffer.prototype.hexSlice;
 const twoTo32 = 0x1_0000_0000;
 
 /** Appends values to a growing buffer. The result of `view()` is valid until the next append or `clear()`. */
@@ -309,7 +310,8 @@ export class ByteReader {
   }
 
   id(): string {
-    return toHex(this.raw(8));
+    const at = this.pass(8);
+    return hexSlice.call(this.source as Buffer, at, at + 8);
   }
 
   /** Returns all remaining bytes, up to `limit`, as a view. */

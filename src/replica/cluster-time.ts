@@ -199,6 +199,16 @@ export class ClusterTime {
     return this.#stampedMs;
   }
 
+  /** The lease time that the next command would carry, in ms. Call `prepare` first. */
+  get preparedMs(): number {
+    return Math.floor(this.#leaseMs);
+  }
+
+  /** The wall time at which the next command would be applied, in ms since 1970. Call `prepare` first. */
+  get preparedWallMs(): number {
+    return this.preparedMs + this.#offsetMs;
+  }
+
   /**
    * Does the regular work of the leader. Stops lease time, the clock of the cluster, while the leader cannot commit.
    * Writes lease time into an idle log. Corrects wall time when it is wrong. Called several times a second.

@@ -21,6 +21,7 @@ import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
+import { Expiry } from "./expiry.ts";
 import {
   checkApplied,
   type DataFolder,
@@ -137,6 +138,7 @@ export class Replica {
   readonly driver: Driver;
   readonly boots: MemberBoots;
   readonly time: ClusterTime;
+  readonly expiry: Expiry;
   readonly level: ClusterLevel;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
@@ -175,6 +177,7 @@ export class Replica {
     this.driver = this.#makeDriver();
     this.boots = this.#makeBoots();
     this.time = this.#makeTime();
+    this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
     this.level = this.#makeLevel();
     this.history = new HistoryCompaction({
       ...{ clock: env.clock, history: config.history },
@@ -388,7 +391,10 @@ export class Replica {
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
-      applied: (id, result) => services.applied(id, result),
+      applied: (id, result) => {
+        this.expiry.applied(id.index, result);
+        services.applied(id, result);
+      },
       readable: (context) => services.readable(context),
       storeStalled: (forMs) =>
         this.#options.log(
@@ -403,9 +409,13 @@ export class Replica {
       snapshotOffered: (from) => this.#snapshotOffered(from),
       lostLeadership: () => {
         this.freshness.lostLeadership();
+        this.expiry.lostLeadership();
         services.lostLeadership();
       },
-      turnBegins: () => services.turnBegins(),
+      turnBegins: () => {
+        services.turnBegins();
+        this.expiry.turnBegins();
+      },
       messagesSent: () => this.peers.flush(),
       turnEnds: () => {
         this.boots.turn();

@@ -19,14 +19,13 @@
  * `revision` is the oldest revision that can still be read. Only the refusal ErrCompacted has it.
  *
  * `fields` is (tag u8, bytes)*. Tag 1 is the age of the state that a stale read saw: a varint of the milliseconds plus 1, or
- * 0 when the node does not know the age.
+ * 0 when the node does not know the age. Tag 2 is the wall time of the cluster, a u53.
  *
  * Unknown fields, unknown flags and bytes after a refusal are skipped, so that later versions can add some. A status is only
  * a number here. The state machine defines the meaning.
  *
  * Example, the reply to a Put at term 2 and revision 5: 00 02 05 00.
  */
-import { emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { timeMsMax } from "./hello.ts";
 import { printable } from "./printable.ts";
@@ -58,42 +57,57 @@ export interface AnswerHead {
    * "unknown" when the node has not heard a leader.
    */
   readonly ageMs?: number | "unknown" | undefined;
+  /**
+   * The wall time of the cluster, in ms since 1970. It comes with answers that may contain a record with an expiry, so that
+   * a client with a wrong clock can still tell the remaining time.
+   */
+  readonly wallMs?: number | undefined;
 }
 
 export function encodeAnswerHead(body: ByteWriter, status: number, head: AnswerHead): void {
   body.u8(status);
   body.varint(head.term);
   body.varint(head.revision);
-  if (head.ageMs === undefined) {
-    body.bytes(emptyBytes);
-    return;
+  const { ageMs, wallMs } = head;
+  // The fields have fewer than 128 bytes, so their length is one byte.
+  body.u8(0);
+  const start = body.length;
+  if (ageMs !== undefined) {
+    const age = new ByteWriter(8);
+    age.varint(ageMs === "unknown" ? 0 : 1 + Math.max(0, Math.floor(ageMs)));
+    body.u8(ageTag);
+    body.bytes(age.view());
   }
-  const age = new ByteWriter(8);
-  age.varint(head.ageMs === "unknown" ? 0 : 1 + Math.max(0, Math.floor(head.ageMs)));
-  const fields = new ByteWriter(16);
-  fields.u8(ageTag);
-  fields.bytes(age.view());
-  body.bytes(fields.view());
+  if (wallMs !== undefined) {
+    body.u8(wallTag);
+    body.u8(8);
+    body.u53(wallMs);
+  }
+  body.memory[start - 1] = body.length - start;
 }
 
 /** Reads the head of an answer. The payload is next in the reader. Throws DecodeError. */
 export function decodeAnswerHead(reader: ByteReader): AnswerHead {
   const head = { term: reader.varint(), revision: reader.varint() };
   const fields = reader.bytes();
-  return fields.length === 0 ? head : { ...head, ageMs: readAge(new ByteReader(fields)) };
+  return fields.length === 0 ? head : { ...head, ...readFields(new ByteReader(fields)) };
 }
 
 const ageTag = 1;
+const wallTag = 2;
 
-function readAge(fields: ByteReader): AnswerHead["ageMs"] {
+function readFields(fields: ByteReader): Pick<AnswerHead, "ageMs" | "wallMs"> {
+  let ageMs: AnswerHead["ageMs"];
+  let wallMs: number | undefined;
   while (fields.remaining > 0) {
     const tag = fields.u8();
-    const bytes = fields.bytes();
+    const field = new ByteReader(fields.bytes());
+    if (tag === wallTag) wallMs = field.u53();
     if (tag !== ageTag) continue;
-    const ms = new ByteReader(bytes).varint();
-    return ms === 0 ? "unknown" : ms - 1;
+    const ms = field.varint();
+    ageMs = ms === 0 ? "unknown" : ms - 1;
   }
-  return undefined;
+  return { ageMs, wallMs };
 }
 
 export function encodeRefusal(body: ByteWriter, status: number, refusal: Refusal): void {

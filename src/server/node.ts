@@ -68,6 +68,7 @@ export class Node {
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
     this.service = new KvService({
       ...{ clock, machine, driver, time, freshness, forwarder, level: replica.level },
+      expiry: replica.expiry,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
     });
@@ -75,6 +76,7 @@ export class Node {
       term: () => raft.term,
       revision: () => machine.revision,
       leaseMs: () => time.leaseMs,
+      wallMs: () => (machine.firstExpiryMs === Number.POSITIVE_INFINITY ? undefined : time.wallMs),
       leaderAddress,
       markDirty: (connection) => this.#dirty.mark(connection),
     });

@@ -42,6 +42,9 @@ export interface Caller {
   unknown(text: string): void;
 }
 
+/** Waits for the outcome of a command: one caller, or several callers that share the command. */
+export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
+
 /** Facts in a refusal from which the caller can see how to go on. */
 export interface RefusalFacts {
   /**

@@ -248,7 +248,7 @@ class KeyRequest extends ReadRequest implements KeyRead {
   }
 
   record(record: KeyRecord | undefined, ageMs: Age | undefined): void {
-    const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", ageMs);
+    const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", ageMs, true);
     if (body === undefined) return;
     if (record !== undefined) encodeKeyRecord(body, record);
     this.replies.end(this);
@@ -280,7 +280,7 @@ class PageRequest extends ReadRequest implements PageRead {
   }
 
   page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void {
-    const body = this.replies.beginRead(this, "OK", ageMs);
+    const body = this.replies.beginRead(this, "OK", ageMs, true);
     if (body === undefined) return;
     try {
       write(body);

@@ -14,7 +14,7 @@ export interface Problem {
 /** The commands that clients may propose. */
 export type KeyCommand = Extract<
   Command,
-  { readonly type: "put" | "delete" | "transaction" | "compact" | "test" }
+  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "test" }
 >;
 
 type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
@@ -40,6 +40,7 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
   switch (command.type) {
     case "test":
     case "compact":
+    case "renew":
       return undefined;
     case "transaction":
       return problemOfTransaction(command.transaction, limits);
@@ -71,6 +72,8 @@ function problemOfOperation(operation: Operation, limits: KeyLimits): Problem | 
       return problemOfTransaction(operation.transaction, limits);
     case "range":
     case "delete-range":
+    case "grant":
+    case "revoke":
       return undefined;
     default:
       return keyProblemOf(operation.key, limits) ?? valueProblemOf(operation, limits);

@@ -2,6 +2,7 @@ import type { Limits } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
 import { type Command, levelOf } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
+import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
@@ -9,13 +10,15 @@ import type { EntryId } from "../raft/types.ts";
 import type { ClusterLevel } from "../replica/cluster-level.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
+import type { Expiry } from "../replica/expiry.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
-import type { Caller, Read, Source } from "./caller.ts";
+import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { ReadyReads } from "./ready-reads.ts";
+import { RenewalBatch } from "./renewal-batch.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
 
@@ -23,7 +26,8 @@ export interface KvServiceOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule">;
-  readonly time: Pick<ClusterTime, "prepare" | "isAhead" | "nextStampMs">;
+  readonly time: Pick<ClusterTime, "prepare" | "isAhead" | "nextStampMs" | "leaseMs">;
+  readonly expiry: Pick<Expiry, "proposeIfDue">;
   readonly level: Pick<ClusterLevel, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
@@ -51,7 +55,7 @@ interface Behind {
  */
 export class KvService {
   readonly #options: KvServiceOptions;
-  readonly #waiters = new Waiters<Caller>();
+  readonly #waiters = new Waiters<Proposer>();
   /**
    * Reads that wait until a quorum has confirmed that this node leads. The reads of one turn of the event loop form a batch.
    * The key is the number of the batch.
@@ -65,6 +69,10 @@ export class KvService {
   #batchNumber = 0;
   /** The number of reads that wait for a confirmation or for a log entry. */
   #waitingReads = 0;
+  /** The renewals of leases that have arrived in this turn of the event loop, and are not proposed yet. */
+  #renewals: RenewalBatch | undefined;
+  /** The number of requests in all batches of renewals that have no answer yet. */
+  #waitingRenewals = 0;
 
   constructor(options: KvServiceOptions) {
     this.#options = options;
@@ -93,8 +101,37 @@ export class KvService {
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs)) return;
     const problem = this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
+    if (command.type === "renew") this.#renew(caller, command);
+    else this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs);
+  }
+
+  #renew(caller: Caller, { session, renewals }: RenewCommand): void {
+    if (session !== undefined || renewals.length !== 1)
+      return caller.refused("NoKeyValue", "Cannot renew the leases: wanted one list of ids, and no session");
+    const { ids } = renewals[0]!;
+    if (this.#renewals?.hasRoomFor(ids) === false) this.#startRenewals();
+    this.#renewals ??= new RenewalBatch(this.#renewalsAnswered);
+    this.#renewals.add(caller, ids);
+    this.#waitingRenewals++;
+    this.#options.driver.schedule();
+  }
+
+  readonly #renewalsAnswered = (requests: number): void => {
+    this.#waitingRenewals -= requests;
+  };
+
+  #startRenewals(): void {
+    const batch = this.#renewals;
+    if (batch === undefined) return;
+    this.#renewals = undefined;
+    this.#start(batch, batch.command(), undefined, this.#options.clock.monotonicMs() + batch.remainingMs);
+  }
+
+  /** Writes the time into an encoded command, and appends it to the log. Due expiry goes first. */
+  #start(caller: Proposer, owned: Bytes, session: SessionStamp | undefined, deadlineMs: number): void {
+    const { driver, expiry } = this.#options;
     if (!this.#options.time.prepare()) return caller.refused("ErrBusy", busyText);
-    const owned = ownedBytes(bytes, chunk);
+    expiry.proposeIfDue();
     writeHead(owned, this.#options.time.nextStampMs(), nobody);
     const started = driver.start(owned);
     if (started.ok) this.#waiters.add(started.index, started.term, session, caller, deadlineMs);
@@ -127,7 +164,7 @@ export class KvService {
    */
   applied(id: EntryId, result: Result): void {
     const chain = this.#waiters.take(id.index);
-    for (let waiter: Waiter<Caller> | undefined = chain; waiter !== undefined; waiter = waiter.next) {
+    for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next) {
       if (waiter.reply === undefined) continue;
       if (waiter.term === id.term) waiter.reply.done(result);
       else waiter.reply.unknown("An entry of another leader has replaced the command in the log");
@@ -148,10 +185,13 @@ export class KvService {
   }
 
   /**
+   * Proposes the renewals of this turn of the event loop as one command.
+   *
    * Answers reads that earlier turns of the event loop had no time for. Then handles all new reads together: a leader asks a
    * quorum to confirm that it still leads, and any other node asks the leader for a log index.
    */
   turnBegins(): void {
+    this.#startRenewals();
     this.#ready.turnBegins();
     if (this.#ready.count > 0) this.#answerReads();
     if (this.#newReads.length === 0) return;
@@ -203,8 +243,10 @@ export class KvService {
    * the leader for a log index. This node can still answer them when it has applied the log up to this index.
    */
   lostLeadership(): void {
+    this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
+    this.#renewals = undefined;
     for (const chain of this.#waiters.takeAll())
-      for (let waiter: Waiter<Caller> | undefined = chain; waiter !== undefined; waiter = waiter.next)
+      for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)
         waiter.reply?.unknown("This node lost the leadership before the outcome was known");
     const waiting = [...this.#unconfirmed.values(), this.#newReads].map((reads) => this.#countAsReady(reads));
     this.#unconfirmed.clear();
@@ -319,7 +361,7 @@ export class KvService {
   get #isFull(): boolean {
     const { limits, forwarder } = this.#options;
     const reads = this.#waitingReads + this.#ready.count;
-    return this.#waiters.count + reads + forwarder.count >= limits.requestsInFlight;
+    return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count >= limits.requestsInFlight;
   }
 }
 
@@ -328,7 +370,7 @@ const busyText = "Too many requests wait already; try again in a moment";
 const behindMsMax = 200;
 
 const clientCommands: ReadonlySet<Command["type"]> = new Set<KeyCommand["type"]>([
-  ...(["put", "delete", "transaction", "compact", "test"] as const),
+  ...(["put", "delete", "transaction", "compact", "renew", "test"] as const),
 ]);
 
 function isForClients(command: Command): command is KeyCommand {

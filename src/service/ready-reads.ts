@@ -1,6 +1,7 @@
 import type { Clock } from "../env/clock.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
 import type { Age, Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
@@ -12,6 +13,7 @@ export interface ReadyReadsOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "applied">;
+  readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
   /** Gets the revisions that clients read in pages, so that the next page can still be read. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
@@ -115,7 +117,7 @@ export class ReadyReads {
 
   /** Answers with a page. Returns Infinity as the size of the page, so that the turn of this client ends. */
   #answerPage(read: PageRead): number {
-    const { machine, clock, revisionsInUse } = this.#options;
+    const { machine, clock, revisionsInUse, time } = this.#options;
     const { revision, bytesMax } = read.range;
     read.source.hold(-read.waitingBytes);
     if (clock.monotonicMs() >= read.deadlineMs) {
@@ -137,7 +139,9 @@ export class ReadyReads {
       };
       try {
         revisionsInUse.note(revision === 0 ? machine.revision : revision);
-        read.page(this.#ageFor(read), (answer) => machine.writePage(answer, read.range, limits));
+        read.page(this.#ageFor(read), (answer) =>
+          machine.writePage(answer, read.range, limits, time.leaseMs),
+        );
       } catch (error) {
         refuseUnreadable(read, error);
       }

@@ -22,6 +22,8 @@ export interface RepliesOptions {
   readonly leaderAddress: () => string;
   /** Returns the lease time of the cluster: a clock that runs only while a leader works (replica/cluster-time.ts). */
   readonly leaseMs: () => number;
+  /** Returns the wall time of the cluster, in ms since 1970; undefined while no key has a time to live. */
+  readonly wallMs: () => number | undefined;
   /** Called when the connection has a new reply. The reply is sent at the end of this turn of the event loop. */
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
@@ -46,10 +48,16 @@ export class Replies {
    * Begins the answer to a read, and returns the writer for its payload. The caller writes the payload and calls `end`.
    * Returns undefined when the connection is closed. `ageMs` is the age of the state, only for a stale read.
    */
-  beginRead(replyTo: ReplyTo, status: "OK" | "ErrNoKey", ageMs: AnswerHead["ageMs"]): ByteWriter | undefined {
+  beginRead(
+    replyTo: ReplyTo,
+    status: "OK" | "ErrNoKey",
+    ageMs: AnswerHead["ageMs"],
+    hasRecords = false,
+  ): ByteWriter | undefined {
     const body = this.#begin(replyTo);
     if (body === undefined) return undefined;
-    const head = { term: this.#options.term(), revision: this.#options.revision(), ageMs };
+    const wallMs = hasRecords ? this.#options.wallMs() : undefined;
+    const head = { term: this.#options.term(), revision: this.#options.revision(), ageMs, wallMs };
     encodeAnswerHead(body, statusNumber(status), head);
     return body;
   }
@@ -70,7 +78,8 @@ export class Replies {
   ): void {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
-    encodeAnswerHead(body, statusNumber(status), { term: this.#options.term(), revision });
+    const wallMs = payload === undefined ? undefined : this.#options.wallMs();
+    encodeAnswerHead(body, statusNumber(status), { term: this.#options.term(), revision, wallMs });
     payload?.(body);
     this.end(replyTo);
   }

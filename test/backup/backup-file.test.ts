@@ -297,7 +297,7 @@ test("a file with other tables is refused and not read, because a view may have 
 });
 
 test("a state with fewer or more rows than the node has counted is not backed up", async () => {
-  const record = encodeRecord({ ...users[0]!, isTombstone: false, isComplete: true, lease: 0, expiry: 0 });
+  const record = encodeRecord({ ...users[0]!, isTombstone: false, isComplete: true });
   const row = new ByteWriter();
   for (const number of [7, 1, record.length]) row.varint(number);
   row.raw(toUtf8("k"));

@@ -15,7 +15,7 @@ afterAll(cleanUp);
 function chunkOf(rows: readonly StateRow[]): Bytes {
   const writer = new ByteWriter();
   for (const { key, value, created, modified, count } of rows) {
-    const fixed = { isTombstone: false, isComplete: true, lease: 0, expiry: 0 };
+    const fixed = { isTombstone: false, isComplete: true };
     const record = encodeRecord({ ...fixed, created, count, value });
     writer.varint(modified);
     writer.varint(key.length);

@@ -3,14 +3,19 @@
  * any bytes, a decoder must return a value or throw a DecodeError. All numbers in a value must be safe integers. A value
  * must stay the same when it is encoded and decoded again.
  */
+
 import { replyOf } from "../../src/client/call-reply.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { checkCommand, decodeCommand, encodeCommand } from "../../src/kv/command.ts";
 import { userKey } from "../../src/kv/keys.ts";
+import { writeLeasePage } from "../../src/kv/lease/lease-page.ts";
+import { decodeLeasePage, leasesRead } from "../../src/kv/lease/lease-read.ts";
+import { leaseLevel } from "../../src/kv/level.ts";
 import { writePage } from "../../src/kv/page-writer.ts";
 import { decodePage, decodeRangeRead, encodeRangeRead } from "../../src/kv/range-read.ts";
 import { decodeResult, encodeResult } from "../../src/kv/result.ts";
 import { isDecided, statuses, statusOf } from "../../src/kv/result-status.ts";
+import { emptyState } from "../../src/kv/state.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord, valueOfRecord } from "../../src/leveldb/record.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../src/lib/bytes.ts";
@@ -194,6 +199,24 @@ const batchPayload: Decoder = {
   again: undefined,
 };
 
+const leasePage: Decoder = {
+  name: "page of leases",
+  draw: (prng) =>
+    encoded((writer) => {
+      const state = emptyState(new MapStore(), leaseLevel);
+      for (const id of [from, to]) state.leases.grant(id, prng.int(10, 100_000), prng.u32(), 1);
+      writeLeasePage(
+        writer,
+        state,
+        leasesRead(),
+        { bytesMax: prng.int(1, 30), hasTime: () => true },
+        prng.u32(),
+      );
+    }),
+  decode: (bytes) => decodeLeasePage(new ByteReader(bytes)),
+  again: undefined,
+};
+
 /** A page of a range. The first byte of the body says what was read. */
 const page: Decoder = {
   name: "page",
@@ -202,8 +225,13 @@ const page: Decoder = {
       const read = { ...randomRangeRead(prng), revision: 0 };
       const store = new MapStore();
       for (let count = prng.int(0, 4); count > 0; count--)
-        store.put(userKey(randomBytes(prng, 10)), randomBytes(prng, 30), randomNumber(prng));
-      writer.u8(pagesOf.indexOf(read.reads));
+        store.put(
+          userKey(randomBytes(prng, 10)),
+          randomBytes(prng, 30),
+          Math.max(1, randomNumber(prng)),
+          prng.pick([{}, { lease: to }, { lease: to, expires: 300 }]),
+        );
+      writer.u8(pagesOf.indexOf(read.reads as (typeof pagesOf)[number]));
       writePage(writer, store, read, randomNumber(prng), { bytesMax: 30, hasTime: () => true });
     }),
   decode: (bytes) =>
@@ -220,8 +248,8 @@ const storedRecord: Decoder = {
       isComplete: prng.chance(1, 2),
       created: randomNumber(prng),
       count: randomNumber(prng),
-      lease: prng.chance(1, 2) ? 0 : randomNumber(prng),
-      expiry: prng.chance(1, 2) ? 0 : randomNumber(prng),
+      lease: prng.chance(1, 2) ? undefined : "ff80000000000001",
+      expires: prng.chance(1, 2) ? undefined : randomNumber(prng),
       value: randomBytes(prng, 50),
     }),
   decode(bytes) {
@@ -296,6 +324,7 @@ const decoders: readonly Decoder[] = [
     (bytes) => decodeRangeRead(new ByteReader(bytes)),
   ),
   page,
+  leasePage,
   pair(
     "result",
     randomResult,

@@ -220,7 +220,7 @@ function randomRecord(prng: Prng, lengths: number): Bytes {
   if (prng.chance(1, 5)) return tombstoneRecord;
   const value = randomBytes(prng, lengths);
   const life = { isComplete: prng.chance(1, 2), created: 1, count: prng.int(1, 200) };
-  return encodeRecord({ isTombstone: false, ...life, lease: 0, expiry: 0, value });
+  return encodeRecord({ isTombstone: false, ...life, value });
 }
 
 function sortedKeys(prng: Prng, count: number): Bytes[] {

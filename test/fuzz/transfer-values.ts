@@ -30,8 +30,6 @@ export function randomRows(prng: Prng): LiveRow[] {
       isComplete: true,
       created,
       count: prng.int(1, 9),
-      lease: 0,
-      expiry: 0,
       value: randomBytes(prng, 40),
     });
     return { key: fromHex(key)!, sequence, record: copyBytes(record) };

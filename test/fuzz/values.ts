@@ -87,7 +87,17 @@ export function randomCommand(prng: Prng): Command {
   };
   const key = () => randomBytes(prng, prng.pick([0, 10, 300]));
   const value = () => randomBytes(prng, prng.pick([0, 10, 1000]));
-  const type = prng.pick(["put", "delete", "clock", "boots", "transaction", "level", "test"] as const);
+  const type = prng.pick([
+    "put",
+    "delete",
+    "clock",
+    "boots",
+    "transaction",
+    "level",
+    "renew",
+    "expire",
+    "test",
+  ] as const);
   switch (type) {
     case "put":
       return { type, ...head, key: key(), value: value() };
@@ -98,9 +108,18 @@ export function randomCommand(prng: Prng): Command {
     case "boots":
       return { type, ...head, boots: value() };
     case "transaction": {
-      const drawn = { key, value, number: () => randomNumber(prng) };
+      const timed = { lease: () => "00000000000000a1", ttlMs: () => 10 + prng.u32(), atMs: () => prng.u32() };
+      const drawn = { key, value, number: () => randomNumber(prng), ...(prng.chance(1, 2) ? { timed } : {}) };
       return { type, ...head, transaction: randomTransaction(prng, drawn, 3) };
     }
+    case "renew":
+      return {
+        type,
+        ...head,
+        renewals: [{ principal: prng.u32(), ids: new Uint8Array(8 * prng.int(1, 3)).fill(7) }],
+      };
+    case "expire":
+      return { type, ...head, upToMs: randomNumber(prng), count: prng.int(1, 4096) };
     case "level":
       return { type, ...head, level: prng.int(1, 65_535) };
     case "test":

@@ -62,6 +62,9 @@ function operationOf(operation: Operation): ModelOperation {
       return { type, key: fromUtf8(operation.key), by: Number(operation.by) };
     case "transaction":
       return { type, transaction: modelOf(operation.transaction) };
+    case "grant":
+    case "revoke":
+      throw new Error("This model has no leases");
     default:
       return { type, key: fromUtf8(operation.key) };
   }

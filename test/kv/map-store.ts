@@ -1,4 +1,4 @@
-import type { KeyRecord } from "../../src/kv/key-record.ts";
+import { type KeyRecord, type Lifetime, withLifetime } from "../../src/kv/key-record.ts";
 import type { Store, StoredRow } from "../../src/kv/store.ts";
 import { type Bytes, compareBytes, fromHex, toHex } from "../../src/lib/bytes.ts";
 
@@ -34,14 +34,20 @@ export class MapStore implements Store {
     return record === undefined ? [] : [{ ...record, sequence: record.modified, isDeleted: false }];
   }
 
-  put(key: Bytes, value: Bytes, sequence: number): void {
+  put(key: Bytes, value: Bytes, sequence: number, lifetime: Lifetime = {}): void {
     const before = this.getRecord(key);
-    this.#records.set(toHex(key), {
-      value: value.slice(),
-      created: before?.created ?? sequence,
-      modified: sequence,
-      count: (before?.count ?? 0) + 1,
-    });
+    this.#records.set(
+      toHex(key),
+      withLifetime(
+        {
+          value: value.slice(),
+          created: before?.created ?? sequence,
+          modified: sequence,
+          count: (before?.count ?? 0) + 1,
+        },
+        lifetime,
+      ),
+    );
   }
 
   delete(key: Bytes): void {

@@ -9,6 +9,12 @@ export interface Drawn {
   readonly key: () => Bytes;
   readonly value: () => Bytes;
   readonly number: () => number;
+  /** With this field, transactions also use leases and expiry. */
+  readonly timed?: {
+    readonly lease: () => string;
+    readonly ttlMs: () => number;
+    readonly atMs: () => number;
+  };
 }
 
 /** Returns a random transaction with at most `depth` levels of nested transactions. */
@@ -39,7 +45,23 @@ function randomComparison(prng: Prng, drawn: Drawn): Comparison {
   return { subject, relation, keys, operand: drawn.number() };
 }
 
+function randomTimedOperation(
+  prng: Prng,
+  drawn: Drawn,
+  { lease, ttlMs, atMs }: NonNullable<Drawn["timed"]>,
+): Operation {
+  if (prng.chance(1, 5)) return { type: "grant", lease: lease(), ttlMs: ttlMs() };
+  if (prng.chance(1, 10)) return { type: "revoke", lease: lease() };
+  return {
+    ...{ type: "put", key: drawn.key(), returnsPrevious: prng.chance(1, 3) },
+    value: prng.chance(1, 5) ? undefined : drawn.value(),
+    lease: prng.pick([undefined, "keep", lease(), lease()]),
+    expiry: prng.pick([undefined, "keep", { ttlMs: ttlMs() }, { atMs: atMs() }] as const),
+  };
+}
+
 function randomOperation(prng: Prng, drawn: Drawn, depth: number): Operation {
+  if (drawn.timed !== undefined && prng.chance(1, 2)) return randomTimedOperation(prng, drawn, drawn.timed);
   const type = prng.pick([
     "get",
     "range",
@@ -68,6 +90,8 @@ function randomOperation(prng: Prng, drawn: Drawn, depth: number): Operation {
         key: drawn.key(),
         value: prng.chance(1, 5) ? undefined : drawn.value(),
         returnsPrevious,
+        lease: undefined,
+        expiry: undefined,
       };
     case "delete":
       return { type, key: drawn.key(), returnsPrevious };

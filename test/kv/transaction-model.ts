@@ -2,14 +2,17 @@
  * A simple model of transactions: a Map of records, which is copied before each step that may have to be undone. It has
  * no store, no buffers and no pauses.
  */
+
 import type { KeyRange } from "../../src/kv/key-range.ts";
-import type { KeyRecord } from "../../src/kv/key-record.ts";
+import type { KeyRecord, Lifetime } from "../../src/kv/key-record.ts";
+import type { LeaseTimes } from "../../src/kv/lease/lease-rows.ts";
 import type { Status } from "../../src/kv/result-status.ts";
 import type { Comparison } from "../../src/kv/transaction/comparison.ts";
 import type { Operation, Transaction } from "../../src/kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../../src/kv/transaction/transaction-result.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 
+type Leases = Map<string, LeaseTimes>;
 type Records = Map<string, KeyRecord>;
 /** A transaction fails as a whole with this status. */
 class Failure {
@@ -24,6 +27,10 @@ class Failure {
 export class TransactionModel {
   records: Records = new Map();
   revision = 1;
+  leases: Leases = new Map();
+  /** Lease time and wall time of the next transaction. */
+  clockMs = 0;
+  wallMs = 0;
 
   put(key: string, value: Bytes): void {
     putAt(this.records, key, value, ++this.revision);
@@ -37,12 +44,13 @@ export class TransactionModel {
 
   /** Returns the results, or the status of the failure. */
   run(transaction: Transaction): TransactionResult | Status {
-    const run = new Run(this.records, this.revision + 1);
+    const run = new Run(this);
     try {
       const result = run.transaction(transaction);
       const touched = [...run.touched].filter((key) => this.records.has(key) || run.records.has(key));
       if (touched.length > 0) this.revision++;
       this.records = run.records;
+      this.leases = run.leases;
       return result;
     } catch (error) {
       if (error instanceof Failure) return error.status;
@@ -56,24 +64,29 @@ class Run {
   readonly #revision: number;
   records: Records;
   touched = new Set<string>();
+  leases: Leases;
+  readonly #model: TransactionModel;
 
-  constructor(before: Records, revision: number) {
-    this.#before = before;
-    this.#revision = revision;
-    this.records = new Map(before);
+  constructor(model: TransactionModel) {
+    this.#model = model;
+    this.#before = model.records;
+    this.#revision = model.revision + 1;
+    this.records = new Map(model.records);
+    this.leases = new Map(model.leases);
   }
 
   transaction(transaction: Transaction): TransactionResult {
     const isTrue = transaction.comparisons.every((comparison) => this.#isTrue(comparison));
     const results: OperationResult[] = [];
     for (const operation of isTrue ? transaction.ifTrue : transaction.ifFalse) {
-      const [records, touched] = [new Map(this.records), new Set(this.touched)];
+      const [records, touched, leases] = [new Map(this.records), new Set(this.touched), new Map(this.leases)];
       try {
         results.push(this.#operation(operation));
       } catch (error) {
         if (!(error instanceof Failure) || !transaction.continuesAfterFailure) throw error;
         this.records = records;
         this.touched = touched;
+        this.leases = leases;
         results.push({ status: error.status });
       }
     }
@@ -89,7 +102,7 @@ class Run {
         subject === "value"
           ? fromUtf8(record!.value)
           : subject === "lease"
-            ? "0000000000000000"
+            ? (record?.lease ?? "0000000000000000")
             : (record?.[subject] ?? 0);
       const wanted = operand instanceof Uint8Array ? fromUtf8(operand) : operand;
       if (relation === "equal") return found === wanted;
@@ -121,7 +134,15 @@ class Run {
         const record = this.records.get(key);
         const value = operation.value ?? record?.value;
         if (value === undefined) throw new Failure("ErrNoKey");
-        this.#put(key, value);
+        const { expiry } = operation;
+        const { wallMs } = this.#model;
+        const lease = operation.lease === "keep" ? record?.lease : operation.lease;
+        if (lease !== undefined && !this.leases.has(lease)) throw new Failure("ErrNoLease");
+        if (expiry === undefined) this.#put(key, value, { lease });
+        else if (expiry === "keep") this.#put(key, value, { lease, expires: record?.expires });
+        else if ("ttlMs" in expiry) this.#put(key, value, { lease, expires: wallMs + expiry.ttlMs });
+        else if (expiry.atMs > wallMs) this.#put(key, value, { lease, expires: expiry.atMs });
+        else this.#delete(key);
         return { status: "OK", ...(operation.returnsPrevious ? { record } : {}) };
       }
       case "delete": {
@@ -144,16 +165,28 @@ class Run {
           throw new Failure("ErrNotNumber");
         const sum = BigInt(text) + operation.by;
         if (!fits(sum)) throw new Failure("ErrOverflow");
-        this.#put(key, toUtf8(`${sum}`));
+        this.#put(key, toUtf8(`${sum}`), this.records.get(key) ?? {});
         return { status: "OK", sum };
+      }
+      case "grant": {
+        const { lease, ttlMs } = operation;
+        if (this.leases.has(lease)) throw new Failure("ErrLeaseExists");
+        this.leases.set(lease, { ttlMs, deadlineMs: this.#model.clockMs + ttlMs });
+        return { status: "OK" };
+      }
+      case "revoke": {
+        if (!this.leases.delete(operation.lease)) throw new Failure("ErrNoLease");
+        const attached = [...this.records].filter(([, { lease }]) => lease === operation.lease);
+        for (const [name] of attached) this.#delete(name);
+        return { status: "OK", count: attached.length };
       }
       case "transaction":
         return { status: "OK", transaction: this.transaction(operation.transaction) };
     }
   }
 
-  #put(key: string, value: Bytes): void {
-    putAt(this.records, key, value, this.#revision);
+  #put(key: string, value: Bytes, lifetime: Lifetime): void {
+    putAt(this.records, key, value, this.#revision, lifetime);
     this.touched.add(key);
   }
 
@@ -164,10 +197,10 @@ class Run {
 }
 
 /** Several puts at one revision count as one. */
-function putAt(records: Records, key: string, value: Bytes, revision: number): void {
+function putAt(records: Records, key: string, value: Bytes, revision: number, lifetime: Lifetime = {}): void {
   const old = records.get(key);
   const count = old === undefined ? 1 : old.count + (old.modified === revision ? 0 : 1);
-  records.set(key, { value, created: old?.created ?? revision, modified: revision, count });
+  records.set(key, { ...lifetime, value, created: old?.created ?? revision, modified: revision, count });
 }
 
 function namesIn(records: Records, { start, end }: KeyRange): string[] {

@@ -22,8 +22,6 @@ const plain: StoredRecord = {
   isComplete: false,
   created: 300,
   count: 1,
-  lease: 0,
-  expiry: 0,
   value: toUtf8("hi"),
 };
 
@@ -39,8 +37,8 @@ test("a record is the same after encoding and decoding, and the fast functions a
       isComplete: prng.chance(1, 2),
       created: prng.pick([1, 127, 128, 2 ** 31, 2 ** 40, Number.MAX_SAFE_INTEGER]),
       count: prng.pick([1, 127, 128, 2 ** 31]),
-      lease: prng.pick([0, 0, 5, 2 ** 40]),
-      expiry: prng.pick([0, 0, 1_700_000_000_000]),
+      lease: prng.pick([undefined, undefined, "0000000000000005", "ff80ff80ff80ff80"]),
+      expires: prng.pick([undefined, undefined, 1_700_000_000_000]),
       value: new Uint8Array(prng.pick([0, 1, 1000])).fill(0x85),
     };
     const bytes = encodeRecord(record);

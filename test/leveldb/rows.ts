@@ -29,7 +29,7 @@ export function put(key: string, sequence: number, life: Partial<StoredRecord> =
 }
 
 export function putBytes(key: Bytes, sequence: number, life: Partial<StoredRecord> & { value: Bytes }): Row {
-  const rest = { isTombstone: false, isComplete: false, created: sequence, count: 1, lease: 0, expiry: 0 };
+  const rest = { isTombstone: false, isComplete: false, created: sequence, count: 1 };
   return { key, sequence, record: encodeRecord({ ...rest, ...life }) };
 }
 

@@ -24,7 +24,7 @@ test("a file that was opened early stays open through a MANIFEST that does not n
   const before = runs.manifest;
   const writer = new TableWriter(50, db.tables.begin(`${folder}/000050.run`));
   const key = toUtf8("b");
-  const life = { isTombstone: false, isComplete: true, created: 2, count: 1, lease: 0, expiry: 0 };
+  const life = { isTombstone: false, isComplete: true, created: 2, count: 1 };
   const row = concatBytes([key, encodeRecord({ ...life, value: toUtf8("2") })]);
   writer.add(row, 0, key.length, row.length, 2);
   const { sample: _, ...file } = writer.finish();

@@ -52,6 +52,7 @@ class Scene {
   readonly replies = new Replies({
     term: () => 7,
     revision: () => 0,
+    wallMs: () => undefined,
     leaseMs: () => nowMs,
     leaderAddress: () => "",
     markDirty: (connection: Connection<ConnectionInfo>) => connection.flush(),
@@ -62,7 +63,9 @@ class Scene {
     machine: new StateMachine(new MapStore(), 0),
     driver: this.driver,
     limits: { keyBytes: 10, valueBytes: 20, requestsInFlight: 100 },
+    expiry: { proposeIfDue() {} },
     time: {
+      leaseMs: 0,
       prepare: () => true,
       nextStampMs: () => nowMs,
       isAhead: (timeMs, byMs) => timeMs > nowMs + byMs,

@@ -9,7 +9,7 @@ test("a page is not read for a client that has stopped waiting, so that many cli
   const [clock, replica] = [new ManualClock(), new Replica()];
   const reads = new ReadyReads({
     ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
-    ...{ freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
+    ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
   });
   const outcomes: string[] = [];
   const source = { isOpen: true, isBacklogged: () => false, hold: () => {} };

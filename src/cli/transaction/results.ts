@@ -92,8 +92,10 @@ function fieldsOf(
         ),
         hasMore: result.hasMore,
       };
+    case "grant":
     case "put":
       return { ok: true };
+    case "revoke":
     case "delete":
     case "delete-range":
       return { deleted: deletedBy(result) };

@@ -30,6 +30,7 @@ export function executeDelete(state: State, command: DeleteCommand): Result {
   const key = userKey(command.key);
   if (state.store.get(key) === undefined) return plainResult("ErrNoKey", state.revision);
   state.store.delete(key, ++state.revision);
+  state.leases.detach(command.key, state.revision);
   if (state.level >= historyLevel) state.events.add(state.revision, "delete", command.key, 0, true);
   return plainResult("OK", state.revision);
 }

@@ -30,9 +30,11 @@ export function checkPut(reader: ByteReader): void {
   reader.skip();
 }
 
+/** Sets the value of a key. The key loses its lease and its time to live. */
 export function executePut(state: State, command: PutCommand): Result {
   const { key, value } = command;
   state.store.put(userKey(key), value, ++state.revision);
+  state.leases.detach(key, state.revision);
   if (state.level >= historyLevel) state.events.put(state.revision, key, value.length);
   return plainResult("OK", state.revision);
 }

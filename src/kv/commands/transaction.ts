@@ -1,11 +1,13 @@
 /** The body is a transaction as ../transaction/transaction.ts describes it. */
+
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
+import { type Execution, type OnChange, stepBytes } from "../execution.ts";
 import { historyLevel } from "../level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
-import type { State } from "../state.ts";
+import { type State, wallMsAt } from "../state.ts";
 import type { Change } from "../transaction/change-buffer.ts";
 import { decodeTransaction, encodeTransaction, type Transaction } from "../transaction/transaction.ts";
 import { TransactionSteps } from "../transaction/transaction-steps.ts";
@@ -24,54 +26,46 @@ export function encodeTransactionCommand(writer: ByteWriter, command: Transactio
   encodeTransaction(writer, command.transaction);
 }
 
-/**
- * A transaction that is being applied, over one or several turns of the event loop. The state stays as it is until
- * `finish`.
- */
-export class TransactionExecution {
+/** A transaction that is being applied. */
+export class TransactionExecution implements Execution {
   readonly #state: State;
   readonly #steps: TransactionSteps;
   readonly #run: Generator<undefined, Status, undefined>;
   #status: Status | undefined;
 
-  constructor(state: State, { transaction }: TransactionCommand) {
+  constructor(state: State, { transaction, timeMs }: TransactionCommand) {
     this.#state = state;
-    this.#steps = new TransactionSteps(state.store, state.revision + 1);
+    this.#steps = new TransactionSteps(state, wallMsAt(state, timeMs));
     this.#run = this.#steps.run(transaction);
   }
 
-  /** Runs one step. Returns whether that was the last one. */
   step(): boolean {
     const { done, value } = this.#run.next();
     if (done === true) this.#status = value;
     return done === true;
   }
 
-  /** How many bytes of values were read from the store so far. */
   get readBytes(): number {
     return this.#steps.readBytes;
   }
 
-  /** How many bytes `finish` writes to the store, at most. */
-  get changedBytes(): number {
-    return this.#steps.changedBytes;
+  get finishSteps(): number {
+    return this.#steps.changedBytes / stepBytes;
   }
 
-  /**
-   * Writes the changes to the state. Call this after the last step. Calls `changed` for each changed key, with the new
-   * value, or with undefined for a deleted key.
-   */
-  finish(changed: (key: Bytes, value: Bytes | undefined) => void): Result {
+  finish(changed: OnChange): Result {
     const state = this.#state;
     const status = this.#status!;
     if (status !== "OK") return plainResult(status, state.revision);
     const changes = this.#steps.buffer.write(changed);
     if (changes.length > 0) state.revision++;
+    this.#steps.leases.writeGrants(state.clockMs, state.revision);
+    noteLifetimes(state, changes);
+    this.#steps.leases.writeRevocations(state.revision);
     if (state.level >= historyLevel) noteChanges(state, changes);
     return { status, revision: state.revision, payload: payloadOf(this.#steps) };
   }
 
-  /** Ends the transaction before its last step. The state does not change, and the iterators of the store are closed. */
   abandon(): void {
     this.#run.return("ErrTooMuch");
   }
@@ -83,6 +77,19 @@ function payloadOf({ payload }: TransactionSteps): Bytes {
 }
 
 const shortBytes = 1024;
+
+/** Tells the table of leases and the expiry index about the changed keys. */
+function noteLifetimes(
+  { leases, expiries, revision, clockMs, wallOffsetMs }: State,
+  changes: readonly Change[],
+): void {
+  for (const { userKey, lifetime } of changes) {
+    const { lease, expires } = lifetime;
+    if (lease === undefined) leases.detach(userKey, revision);
+    else leases.attach(userKey, lease, revision);
+    if (expires !== undefined) expiries.add(userKey, expires, expires - (clockMs + wallOffsetMs), revision);
+  }
+}
 
 /** Adds the events of a transaction. All of them have the present revision. */
 function noteChanges({ events, revision }: State, changes: readonly Change[]): void {

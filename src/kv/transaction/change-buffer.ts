@@ -1,6 +1,7 @@
-import type { KeyRecord } from "../../leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import type { OnChange } from "../execution.ts";
 import type { KeyRange } from "../key-range.ts";
+import { endless, type KeyRecord, type Lifetime } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import type { Store } from "../store.ts";
 import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
@@ -13,6 +14,7 @@ export interface Change {
   readonly userKey: Bytes;
   /** Undefined when the key is deleted. */
   readonly value: Bytes | undefined;
+  readonly lifetime: Lifetime;
   /** Whether the transaction has deleted the key before it put this value. Then the key counts as newly created. */
   readonly isNewLife: boolean;
   /** Whether the store has the key. Undefined until this was looked up. */
@@ -79,15 +81,24 @@ export class ChangeBuffer {
       created: older?.created ?? this.#revision,
       modified: this.#revision,
       count: (older?.count ?? 0) + 1,
+      ...change.lifetime,
     };
   }
 
+  /** Returns the lifetime that the transaction has given to a key; undefined when it has not changed the key. */
+  changedLifetime(key: Bytes): Lifetime | undefined {
+    return this.#find(userKey(key))?.lifetime;
+  }
+
   /** Sets the value of a key. The bytes of `value` must not change until `write` was called. */
-  put(key: Bytes, value: Bytes): void {
+  put(key: Bytes, value: Bytes, lifetime: Lifetime): void {
     const stored = userKey(key);
     const before = this.#find(stored);
     const isNewLife = before !== undefined && (before.value === undefined || before.isNewLife);
-    this.#become({ key: stored, userKey: key, value, isNewLife, isStored: before?.isStored }, before);
+    this.#become(
+      { key: stored, userKey: key, value, lifetime, isNewLife, isStored: before?.isStored },
+      before,
+    );
   }
 
   /** Deletes a key. The key has to exist. */
@@ -96,7 +107,10 @@ export class ChangeBuffer {
     const before = this.#find(stored);
     // The key exists. If this transaction has not changed the key, it must be in the store.
     const isStored = before === undefined || (before.isStored ?? this.#read(stored) !== undefined);
-    this.#become({ key: stored, userKey: key, value: undefined, isNewLife: false, isStored }, before);
+    this.#become(
+      { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
+      before,
+    );
   }
 
   /** The number of changes so far. Pass it to `undoTo` to take back all later changes. */
@@ -148,15 +162,15 @@ export class ChangeBuffer {
    * Writes the changes to the store in the order of their keys, and calls `changed` for each key that they change. Returns
    * these changes in the order in which they were made.
    */
-  write(changed: (key: Bytes, value: Bytes | undefined) => void): readonly Change[] {
+  write(changed: OnChange): readonly Change[] {
     const written: Change[] = [];
     for (const change of this.#changes) {
-      const { key, value, isNewLife, isStored } = change;
+      const { key, value, lifetime, isNewLife, isStored } = change;
       // A key that the transaction has both created and deleted has not changed.
       if (value === undefined && isStored === false) continue;
       if (value === undefined || (isNewLife && isStored === true)) this.#store.delete(key, this.#revision);
-      if (value !== undefined) this.#store.put(key, value, this.#revision);
-      changed(key, value);
+      if (value !== undefined) this.#store.put(key, value, this.#revision, lifetime);
+      changed(key, value, lifetime);
       written.push(change);
     }
     return written.sort((one, other) => one.order - other.order);

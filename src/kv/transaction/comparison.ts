@@ -10,10 +10,12 @@
  * For a missing key, every number is 0, and a comparison of its value is always false. A range without keys gives the same
  * result as one missing key. Example, "a" does not exist, which means that its `created` is 0: 02 01 01 01 61 00.
  */
+
 import type { KeyRecord } from "../../leveldb/record.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
+import { noLease } from "../lease/lease-rows.ts";
 
 export type Relation = "equal" | "not-equal" | "less" | "greater";
 
@@ -52,7 +54,6 @@ const subjects: readonly (Subject | undefined)[] = [
 ];
 const relations: readonly (Relation | undefined)[] = [undefined, "equal", "not-equal", "less", "greater"];
 const [keyScope, rangeScope] = [1, 2];
-const noLease = "0000000000000000";
 
 export function encodeComparison(writer: ByteWriter, comparison: Comparison): void {
   const { subject, relation, keys } = comparison;
@@ -101,9 +102,13 @@ function checkId(reader: ByteReader): void {
  */
 export function isTrueFor(comparison: Comparison, record: KeyRecord | undefined): boolean {
   if (comparison.subject === "value") return isValueTrue(comparison, record?.value);
-  // This version has no leases, so each key counts as a key without a lease.
-  if (comparison.subject === "lease")
-    return isRelated(comparison.relation, comparison.operand === noLease ? 0 : -1);
+  if (comparison.subject === "lease") {
+    const lease = record?.lease ?? noLease;
+    return isRelated(
+      comparison.relation,
+      Number(lease > comparison.operand) - Number(lease < comparison.operand),
+    );
+  }
   const found = record === undefined ? 0 : record[comparison.subject];
   return isRelated(comparison.relation, found - comparison.operand);
 }

@@ -9,6 +9,8 @@
  *              | [previous]                                 put, delete, if asked for
  *              | [row*, 0], count varint                    delete-range; the rows if asked for
  *              | sum i64                                    add
+ *              | nothing                                    grant
+ *              | count varint                               revoke: the number of deleted keys
  *              | results                                    transaction
  *     row     := 1, key bytes, [record]
  *     end     := 0 | 2                                      2: the range has more keys than the limit of the operation
@@ -38,7 +40,7 @@ export interface OperationResult {
   readonly record?: KeyRecord | undefined;
   readonly rows?: readonly Row[];
   readonly hasMore?: boolean;
-  /** How many keys a range has, or a deletion has deleted. */
+  /** How many keys a range has, or a deletion or a revocation has deleted. */
   readonly count?: number;
   readonly sum?: bigint;
   readonly transaction?: TransactionResult;
@@ -82,6 +84,10 @@ function decodeAnswer(reader: ByteReader, operation: Operation): Omit<OperationR
       const { rows } = operation.returnsPrevious ? decodeRows(reader, true) : {};
       return { ...(rows === undefined ? {} : { rows }), count: reader.varint() };
     }
+    case "grant":
+      return {};
+    case "revoke":
+      return { count: reader.varint() };
     case "add":
       return { sum: reader.i64() };
     case "transaction":

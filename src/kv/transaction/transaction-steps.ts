@@ -3,11 +3,19 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { type Status, statusNumber } from "../result-status.ts";
-import { changedBytesMax, readBytesMax, returnedBytesMax, visitedKeysMax } from "../state-limits.ts";
-import type { Store } from "../store.ts";
+import type { State } from "../state.ts";
+import {
+  changedBytesMax,
+  commandTimeMsMax,
+  readBytesMax,
+  returnedBytesMax,
+  visitedKeysMax,
+} from "../state-limits.ts";
 import { ChangeBuffer } from "./change-buffer.ts";
 import { type Comparison, isTrueFor, isValueTrue } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
+import { LeaseChanges } from "./lease-changes.ts";
+import type { Expiry } from "./put-operation.ts";
 import { DeletedParts } from "./stored-keys.ts";
 import type {
   AddOperation,
@@ -17,6 +25,7 @@ import type {
   Operation,
   PutOperation,
   RangeOperation,
+  RevokeOperation,
   Transaction,
 } from "./transaction.ts";
 import { endMark, moreMark, rowMark } from "./transaction-result.ts";
@@ -35,6 +44,9 @@ class TooMuch extends Error {}
  */
 export class TransactionSteps {
   readonly buffer: ChangeBuffer;
+  readonly leases: LeaseChanges;
+  readonly #state: State;
+  readonly #wallMs: number;
   /** The results of the operations: see transaction-result.ts. */
   readonly payload = new ByteWriter();
   /** The store as it was before the transaction: all comparisons see it, also those of nested transactions. */
@@ -42,8 +54,13 @@ export class TransactionSteps {
   #visitedKeys = 0;
   #changedBytes = 0;
 
-  /** `revision` is the revision that the transaction's changes will have. */
-  constructor(store: Store, revision: number) {
+  /** `wallMs` is the wall time of the transaction, in ms since 1970. */
+  constructor(state: State, wallMs: number) {
+    const { store } = state;
+    const revision = state.revision + 1;
+    this.#state = state;
+    this.#wallMs = wallMs;
+    this.leases = new LeaseChanges(state.leases);
     const deletedParts = new DeletedParts();
     const passedDeletion = () => this.#visit();
     this.buffer = new ChangeBuffer(store, revision, deletedParts, passedDeletion);
@@ -79,6 +96,7 @@ export class TransactionSteps {
     payload.u8(isTrue ? 1 : 0);
     for (const operation of isTrue ? transaction.ifTrue : transaction.ifFalse) {
       const mark = buffer.mark;
+      const leaseMark = this.leases.mark;
       const resultAt = payload.length;
       payload.u8(statusNumber("OK"));
       const status = yield* this.#operation(operation);
@@ -86,6 +104,7 @@ export class TransactionSteps {
       if (hasFailed(operation, status)) {
         if (!transaction.continuesAfterFailure) return status;
         buffer.undoTo(mark);
+        this.leases.undoTo(leaseMark);
       }
       payload.shorten(resultAt);
       payload.u8(statusNumber(status));
@@ -124,6 +143,7 @@ export class TransactionSteps {
     if (operation.type === "transaction") return yield* this.#transaction(operation.transaction);
     if (operation.type === "range") return yield* this.#range(operation);
     if (operation.type === "delete-range") return yield* this.#deleteRange(operation);
+    if (operation.type === "revoke") return yield* this.#revoke(operation);
     this.#visit();
     switch (operation.type) {
       case "get":
@@ -132,6 +152,8 @@ export class TransactionSteps {
         return this.#put(operation);
       case "delete":
         return this.#delete(operation);
+      case "grant":
+        return this.leases.grant(operation.lease, operation.ttlMs);
       case "add":
         return this.#add(operation);
       default:
@@ -146,12 +168,64 @@ export class TransactionSteps {
     return "OK";
   }
 
-  #put({ key, value, returnsPrevious }: PutOperation): Status {
+  #put({ key, value, returnsPrevious, lease, expiry }: PutOperation): Status {
     const next = value ?? this.buffer.get(key);
     if (next === undefined) return "ErrNoKey";
     if (returnsPrevious) this.#previous(this.buffer.getRecord(key));
-    this.#change(key, next.length);
-    this.buffer.put(key, next);
+    if (typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > this.#wallMs)
+      return this.#set(key, next, lease, expiry);
+    if (lease !== undefined && lease !== "keep" && !this.leases.has(lease)) return "ErrNoLease";
+    if (this.buffer.get(key) !== undefined) this.#remove(key);
+    return "OK";
+  }
+
+  #set(key: Bytes, value: Bytes, wanted: string | undefined, expiry: Expiry | undefined): Status {
+    const before = this.#leaseOf(key);
+    const lease = wanted === "keep" ? before : wanted;
+    const status = this.leases.move(key, before, lease);
+    if (status !== "OK") return status;
+    this.#change(key, value.length);
+    this.buffer.put(key, value, { lease, expires: this.#expiresOf(key, expiry) });
+    return "OK";
+  }
+
+  /** Deletes a key that exists. */
+  #remove(key: Bytes): void {
+    this.#change(key, 0);
+    this.leases.move(key, this.#leaseOf(key), undefined);
+    this.buffer.delete(key);
+  }
+
+  #leaseOf(key: Bytes): string | undefined {
+    if (!this.leases.hasKeys) return undefined;
+    const changed = this.buffer.changedLifetime(key);
+    return changed === undefined ? this.#state.leases.leaseOf(key) : changed.lease;
+  }
+
+  /** Returns the wall time at which a key expires after a put, in ms. */
+  #expiresOf(key: Bytes, expiry: Expiry | undefined): number | undefined {
+    if (expiry === undefined) return undefined;
+    if (expiry !== "keep")
+      return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
+    const changed = this.buffer.changedLifetime(key);
+    if (changed !== undefined) return changed.expires;
+    // Below level 3 the index is always empty. So a transaction reads as many bytes there as with older builds.
+    return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
+  }
+
+  /** Only the keys count as visits, so that a lease with the maximum number of keys can be revoked. */
+  *#revoke({ lease }: RevokeOperation): Steps<Status> {
+    if (!this.leases.has(lease)) return "ErrNoLease";
+    let count = 0;
+    for (const key of this.leases.keysEverOf(lease)) {
+      yield;
+      this.#visit();
+      if (this.#leaseOf(key) !== lease) continue;
+      this.#remove(key);
+      count++;
+    }
+    this.leases.revoke(lease);
+    this.payload.varint(count);
     return "OK";
   }
 
@@ -159,8 +233,7 @@ export class TransactionSteps {
     const { buffer } = this;
     if (buffer.get(key) === undefined) return "ErrNoKey";
     if (returnsPrevious) this.#previous(buffer.getRecord(key));
-    this.#change(key, 0);
-    buffer.delete(key);
+    this.#remove(key);
     return "OK";
   }
 
@@ -168,9 +241,7 @@ export class TransactionSteps {
     const sum = addToNumber(this.buffer.get(key), by);
     if (typeof sum === "string") return sum;
     this.payload.i64(sum.number);
-    this.#change(key, sum.text.length);
-    this.buffer.put(key, sum.text);
-    return "OK";
+    return this.#set(key, sum.text, "keep", "keep");
   }
 
   *#range({ range, reads, limit }: RangeOperation): Steps<Status> {
@@ -202,8 +273,7 @@ export class TransactionSteps {
       if (key === undefined) continue;
       this.#visit();
       if (returnsPrevious) this.#row(key, buffer.getRecord(key));
-      this.#change(key, 0);
-      buffer.delete(key);
+      this.#remove(key);
       count++;
     }
     if (returnsPrevious) payload.u8(endMark);

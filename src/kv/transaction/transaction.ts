@@ -5,27 +5,36 @@
  *     list        := count varint, item*
  *     operation   := get 1, key bytes
  *                  | range 2, reads u8 (0 records, 1 keys, 2 their count), range, limit varint
- *                  | put 3, flags u8 (1: returnsPrevious), key bytes, value bytes
- *                  | put 3, flags u8 (2, or 3 with returnsPrevious), key bytes
+ *                  | put 3, put (put-operation.ts)
  *                  | delete 4, flags u8 (1: returnsPrevious), key bytes
  *                  | delete-range 5, flags u8 (1: returnsPrevious), range
  *                  | add 6, key bytes, by i64
  *                  | transaction 7, transaction
+ *                  | grant 8, lease id, ttlMs varint
+ *                  | revoke 9, lease id
  *
  * The flags of a transaction are 1 when the other operations still run after one has failed. With 0, the first failure
  * makes the whole transaction fail.
  *
- * A put with flag 2 contains no value. It writes the key's present value again, so that the key gets a new revision. The
- * client does not need to know the value for this.
+ * Grants, revocations, and puts with a lease or an expiry need level 3.
  *
  * Example, put "a" = "b" without a comparison: 00 00 01 03 00 01 61 01 62 00.
  */
+
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
+import { decodeTtl, noLease } from "../lease/lease-rows.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
 import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";
+import {
+  checkPutOperation,
+  decodePutOperation,
+  encodePutOperation,
+  hasLifetime,
+  type PutOperation,
+} from "./put-operation.ts";
 
 export interface Transaction {
   /**
@@ -52,16 +61,7 @@ export interface RangeOperation {
   readonly limit: number;
 }
 
-export interface PutOperation {
-  readonly type: "put";
-  readonly key: Bytes;
-  /**
-   * The new value. With undefined, the key keeps its present value. If there is no such key, the operation fails with
-   * ErrNoKey.
-   */
-  readonly value: Bytes | undefined;
-  readonly returnsPrevious: boolean;
-}
+export type { PutOperation };
 
 export interface DeleteOperation {
   readonly type: "delete";
@@ -75,11 +75,25 @@ export interface DeleteRangeOperation {
   readonly returnsPrevious: boolean;
 }
 
-/** Adds to a value that is a signed 64-bit decimal number. A missing key counts as 0. */
+/** Adds to a value that is a signed 64-bit decimal number. A missing key counts as 0. Lease and expiry stay. */
 export interface AddOperation {
   readonly type: "add";
   readonly key: Bytes;
   readonly by: bigint;
+}
+
+/** Creates a lease. Fails with ErrLeaseExists or ErrLeaseLimit. It makes no revision. */
+export interface GrantOperation {
+  readonly type: "grant";
+  /** 16 hexadecimal digits, not all 0. The client draws them, so later operations of the transaction can use the lease. */
+  readonly lease: string;
+  readonly ttlMs: number;
+}
+
+/** Ends a lease, and deletes its keys in their order. Fails with ErrNoLease. */
+export interface RevokeOperation {
+  readonly type: "revoke";
+  readonly lease: string;
 }
 
 export interface NestedTransaction {
@@ -94,6 +108,8 @@ export type Operation =
   | DeleteOperation
   | DeleteRangeOperation
   | AddOperation
+  | GrantOperation
+  | RevokeOperation
   | NestedTransaction;
 
 type OperationType = Operation["type"];
@@ -108,10 +124,11 @@ const types: readonly (OperationType | undefined)[] = [
   "delete-range",
   "add",
   "transaction",
+  "grant",
+  "revoke",
 ];
 const reads = ["records", "keys", "count"] as const;
 const returnsPreviousFlag = 1;
-const keepsValueFlag = 2;
 
 export function encodeTransaction(writer: ByteWriter, transaction: Transaction): void {
   writer.u8(transaction.continuesAfterFailure ? 1 : 0);
@@ -139,14 +156,29 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
   return transaction;
 }
 
-/** Checks an encoded transaction. Throws the same errors as `decodeTransaction`, but creates no objects. */
-export function checkTransaction(reader: ByteReader, size = new Size()): void {
+/** Whether an operation of any branch has to do with a lease or an expiry. Such a transaction needs level 3. */
+export function usesLifetimes({ ifTrue, ifFalse }: Transaction): boolean {
+  return ifTrue.some(usesLifetime) || ifFalse.some(usesLifetime);
+}
+
+function usesLifetime(operation: Operation): boolean {
+  if (operation.type === "transaction") return usesLifetimes(operation.transaction);
+  if (operation.type === "put") return hasLifetime(operation);
+  return operation.type === "grant" || operation.type === "revoke";
+}
+
+/**
+ * Checks an encoded transaction, and returns what `usesLifetimes` would. Throws the same errors as `decodeTransaction`, but
+ * creates hardly any objects.
+ */
+export function checkTransaction(reader: ByteReader, size = new Size()): boolean {
   size.enter();
   decodeFlags(reader, 1);
   for (let count = size.take(reader.varint()); count > 0; count--) checkComparison(reader);
   for (let branch = 0; branch < 2; branch++)
     for (let count = size.take(reader.varint()); count > 0; count--) checkOperation(reader, size);
   size.leave();
+  return size.usesLifetimes;
 }
 
 /**
@@ -154,6 +186,8 @@ export function checkTransaction(reader: ByteReader, size = new Size()): void {
  * are needed because the whole transaction is decoded in one turn of the event loop.
  */
 class Size {
+  /** Whether `checkTransaction` has met a lease or an expiry. */
+  usesLifetimes = false;
   #parts = transactionPartsMax;
   #depth = transactionDepthMax;
 
@@ -184,10 +218,12 @@ function encodeOperation(writer: ByteWriter, operation: Operation): void {
       encodeRange(writer, operation.range);
       return writer.varint(operation.limit);
     case "put":
-      writer.u8((operation.returnsPrevious ? 1 : 0) | (operation.value === undefined ? keepsValueFlag : 0));
-      writer.bytes(operation.key);
-      if (operation.value !== undefined) writer.bytes(operation.value);
-      return;
+      return encodePutOperation(writer, operation);
+    case "grant":
+      writer.id(operation.lease);
+      return writer.varint(operation.ttlMs);
+    case "revoke":
+      return writer.id(operation.lease);
     case "delete":
       writer.u8(operation.returnsPrevious ? 1 : 0);
       return writer.bytes(operation.key);
@@ -223,12 +259,11 @@ function decodeOperation(reader: ByteReader, size: Size): Operation {
         range: decodeRange(reader),
         limit: reader.varint(),
       };
-    case "put": {
-      const flags = decodeFlags(reader, returnsPreviousFlag | keepsValueFlag);
-      const key = reader.bytes();
-      const value = (flags & keepsValueFlag) === 0 ? reader.bytes() : undefined;
-      return { type, key, value, returnsPrevious: (flags & returnsPreviousFlag) !== 0 };
-    }
+    case "put":
+      return decodePutOperation(reader);
+    case "grant":
+    case "revoke":
+      return decodeLeaseOperation(type, reader);
     case "delete":
       return { type, returnsPrevious: decodeFlags(reader, returnsPreviousFlag) !== 0, key: reader.bytes() };
     case "delete-range":
@@ -257,12 +292,14 @@ function checkOperation(reader: ByteReader, size: Size): void {
       checkRange(reader);
       reader.varint();
       return;
-    case "put": {
-      const flags = decodeFlags(reader, returnsPreviousFlag | keepsValueFlag);
-      reader.skip();
-      if ((flags & keepsValueFlag) === 0) reader.skip();
+    case "put":
+      if (checkPutOperation(reader)) size.usesLifetimes = true;
       return;
-    }
+    case "grant":
+    case "revoke":
+      decodeLeaseOperation(type, reader);
+      size.usesLifetimes = true;
+      return;
     case "delete":
       decodeFlags(reader, returnsPreviousFlag);
       reader.skip();
@@ -276,10 +313,18 @@ function checkOperation(reader: ByteReader, size: Size): void {
       reader.u32();
       return;
     case "transaction":
-      return checkTransaction(reader, size);
+      checkTransaction(reader, size);
+      return;
     default:
       return unreachable(type);
   }
+}
+
+function decodeLeaseOperation(type: "grant" | "revoke", reader: ByteReader): Operation {
+  const lease = reader.id();
+  if (type === "revoke") return { type, lease };
+  if (lease === noLease) throw new DecodeError("a new lease has the id 0, which stands for no lease");
+  return { type, lease, ttlMs: decodeTtl(reader) };
 }
 
 function decodeType(reader: ByteReader): OperationType {

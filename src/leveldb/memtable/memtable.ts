@@ -8,7 +8,14 @@
  */
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
-import { type Life, type MutableLife, putHeaderBytes, tombstoneRecord, writePutHeader } from "../record.ts";
+import {
+  type Life,
+  type Lifetime,
+  type MutableLife,
+  putHeaderBytes,
+  tombstoneRecord,
+  writePutHeader,
+} from "../record.ts";
 import { isInRange, type VersionedRange } from "../retention.ts";
 import { Arena, ChunkPool, offsetBits, offsetMask } from "./arena.ts";
 import { LeafPool } from "./leaf-slab.ts";
@@ -108,16 +115,16 @@ export class Memtable {
    * Sets a key to a value, and copies both. Requires a sequence number that is not lower than that of any earlier
    * operation on the key.
    */
-  put(key: Bytes, value: Bytes, sequence: number): void {
+  put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void {
     const older = this.index.find(key, stampMax, Infinity);
     const life = older === -1 ? firstLife : this.#nextLife(older, sequence);
     const created = life.count === 0 ? sequence : life.created;
     const next = { created, count: life.count + 1, isComplete: life.isComplete };
-    const headerLength = putHeaderBytes(next);
+    const headerLength = putHeaderBytes(next, lifetime);
     const address = this.#reserve(key, headerLength + value.length, sequence);
     const chunk = this.memory.chunks[address >>> offsetBits]!;
     const recordAt = (address & offsetMask) + entryHeaderBytes + key.length;
-    writePutHeader(chunk, recordAt, next);
+    writePutHeader(chunk, recordAt, next, lifetime);
     copyRange(value, 0, value.length, chunk, recordAt + headerLength);
     this.#place(key, address, older, sequence);
   }

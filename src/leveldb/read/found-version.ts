@@ -8,6 +8,7 @@ import {
   type Life,
   type StoredRecord,
   valueOfRecord,
+  withLifetime,
 } from "../record.ts";
 import type { Run } from "../run/run.ts";
 
@@ -38,7 +39,10 @@ export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undef
     if (life.isComplete) break;
   }
   if (newest === undefined || life === undefined) return undefined;
-  return { value: newest.value, created: life.created, modified: newest.sequence, count: life.count };
+  return withLifetime(
+    { value: newest.value, created: life.created, modified: newest.sequence, count: life.count },
+    newest,
+  );
 }
 
 /**

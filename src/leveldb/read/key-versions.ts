@@ -1,11 +1,12 @@
 import { type Bytes, copyBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type Life } from "../record.ts";
+import { foldLife, type Life, type Lifetime, withLifetime } from "../record.ts";
 import type { Cursor } from "./cursor.ts";
+import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
 
 /** One version of a key. `value` is empty and the numbers are 0 if this version is a deletion. */
-export interface KeyVersion {
+export interface KeyVersion extends Lifetime {
   readonly sequence: number;
   readonly isDeleted: boolean;
   readonly value: Bytes;
@@ -142,8 +143,10 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   #versionAt(cursor: Cursor): KeyVersion {
     const { sequence } = cursor;
     if (cursor.isTombstone()) return { sequence, isDeleted: true, value: emptyBytes, created: 0, count: 0 };
-    const { created, count } = foldLife(lifeOf(cursor), this.#below[0]);
-    return { sequence, isDeleted: false, value: cursor.value(), created, count };
+    const row = new ShownRow();
+    cursor.readRow(row);
+    const { created, count } = foldLife(row, this.#below[0]);
+    return withLifetime({ sequence, isDeleted: false, value: cursor.value(), created, count }, row);
   }
 }
 

@@ -1,7 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, equalBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { foldLife, type KeyRecord, type Life, type MutableLife } from "../record.ts";
+import { foldLife, type KeyRecord, type Life, type MutableLife, withLifetime } from "../record.ts";
 import type { VersionedRange } from "../retention.ts";
 import type { Cursor } from "./cursor.ts";
 import { ScanMemory } from "./scan-memory.ts";
@@ -138,15 +138,9 @@ export class MergingIterator {
    * its bytes. Requires a key that is not deleted.
    */
   record(): KeyRecord {
-    const current = this.#validCursor();
-    const life = this.#life;
-    const value = current.value();
-    current.readLife(life);
-    const modified = current.sequence;
-    if (life.isComplete || !this.#isShared)
-      return { value, created: life.created, modified, count: life.count };
-    const { created, count } = this.#foldOlder(current, { ...life });
-    return { value, created, modified, count };
+    const value = this.value();
+    const row = this.row();
+    return withLifetime({ value, created: row.created, modified: row.modified, count: row.count }, row);
   }
 
   /**

@@ -16,6 +16,8 @@ export class ShownRow implements MutableLife {
   created = 0;
   modified = 0;
   count = 0;
+  lease: string | undefined;
+  expires: number | undefined;
   /** Whether `created` and `count` include the puts in older memtables and runs. Only cursors use it. */
   isComplete = false;
 

@@ -1,0 +1,88 @@
+/**
+ * renew   := count varint, renewal*
+ * renewal := principal varint, ids bytes       8 bytes for each lease
+ * payload := (ttlMs varint)*                   one for each id, in order; 0: the lease does not exist
+ *
+ * A client sends one renewal with the principal 0. It uses no session, because a repeated renewal does no harm. The leader
+ * joins the renewals of one turn of the event loop into one command, and fills in the user of each.
+ *
+ * Example, the renewal of one lease: 01 00 08 0123456789ABCDEF.
+ */
+import type { Bytes } from "../../lib/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { CommandHead } from "../command-head.ts";
+import type { Execution } from "../execution.ts";
+import { leaseIdBytes } from "../lease/lease-rows.ts";
+import type { Result } from "../result.ts";
+import type { State } from "../state.ts";
+import { renewalsMax } from "../state-limits.ts";
+
+/** The leases that one request renews. */
+export interface Renewal {
+  readonly principal: number;
+  readonly ids: Bytes;
+}
+
+/** Gives leases their whole time to live again, from the time of this command on. It makes no revision. */
+export class RenewCommand extends CommandHead {
+  readonly type = "renew";
+  readonly renewals: readonly Renewal[];
+
+  constructor(reader: ByteReader) {
+    super(reader);
+    this.renewals = decodeRenewals(reader);
+  }
+}
+
+export function encodeRenew(writer: ByteWriter, { renewals }: RenewCommand): void {
+  writer.varint(renewals.length);
+  for (const { principal, ids } of renewals) {
+    writer.varint(principal);
+    writer.bytes(ids);
+  }
+}
+
+/** Throws DecodeError. */
+export function decodeRenewals(reader: ByteReader): Renewal[] {
+  const renewals: Renewal[] = [];
+  let leases = 0;
+  for (let count = reader.varint(); count > 0; count--) {
+    const [principal, ids] = [reader.varint(), reader.bytes()];
+    if (ids.length === 0 || ids.length % leaseIdBytes !== 0)
+      throw new DecodeError(
+        `a renewal has ${ids.length} bytes of ids, wanted ${leaseIdBytes} for each of its leases`,
+      );
+    leases += ids.length / leaseIdBytes;
+    if (leases > renewalsMax) throw new DecodeError(`a command renews more than ${renewalsMax} leases`);
+    renewals.push({ principal, ids });
+  }
+  return renewals;
+}
+
+/** Does all its work in `finish`. It is an Execution so that many such commands do not all run in one turn. */
+export class RenewExecution implements Execution {
+  readonly readBytes = 0;
+  finishSteps = 0;
+  readonly #state: State;
+  readonly #renewals: readonly Renewal[];
+
+  constructor(state: State, { renewals }: RenewCommand) {
+    this.#state = state;
+    this.#renewals = renewals;
+  }
+
+  step(): boolean {
+    return true;
+  }
+
+  finish(): Result {
+    const { leases, clockMs, revision } = this.#state;
+    const payload = new ByteWriter();
+    for (const { ids } of this.#renewals)
+      for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++)
+        payload.varint(leases.renew(reader.id(), clockMs, revision));
+    return { status: "OK", revision, payload: payload.copy() };
+  }
+
+  abandon(): void {}
+}

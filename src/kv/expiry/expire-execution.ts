@@ -1,0 +1,124 @@
+import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import type { ExpireCommand } from "../commands/expire.ts";
+import { type Execution, type OnChange, stepBytes } from "../execution.ts";
+import { endless } from "../key-record.ts";
+import { expiryPrefix, userKey } from "../keys.ts";
+import { nameOf } from "../lease/lease-table.ts";
+import type { Result } from "../result.ts";
+import { type State, wallMsAt } from "../state.ts";
+import { expireBytesMax } from "../state-limits.ts";
+import type { StoreIterator } from "../store.ts";
+import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
+
+/**
+ * Applies the command `expire`. Its steps walk the due rows of the expiry index. Then `finish` deletes the expired keys, and
+ * the due leases with their keys. All deletions have one revision.
+ */
+export class ExpireExecution implements Execution {
+  readBytes = 0;
+  finishSteps = 0;
+  readonly #state: State;
+  readonly #count: number;
+  readonly #upToMs: number;
+  /** How many rows the walk may take. When leases are due, too, half of the count is left for them. */
+  readonly #rowsMax: number;
+  /** Undefined when no row is due. */
+  readonly #iterator: StoreIterator | undefined;
+  /** The rows that the walk has taken, and the first row after them. */
+  readonly #rows: Bytes[] = [];
+  #nextRow: Bytes;
+  /** The keys whose time is over, by their names. Several rows may lead to one key. */
+  readonly #expired = new Map<string, Bytes>();
+  /** The keys whose rows were due early, because the time of a row is rounded down. */
+  readonly #early: { readonly key: Bytes; readonly expires: number }[] = [];
+
+  constructor(state: State, { timeMs, upToMs, count }: ExpireCommand) {
+    this.#state = state;
+    this.#count = count;
+    this.#upToMs = Math.min(upToMs, wallMsAt(state, timeMs));
+    this.#rowsMax = this.#isLeaseDue(timeMs) ? Math.floor(count / 2) : count;
+    this.#nextRow = state.expiries.walkFrom;
+    if (state.expiries.firstMs > this.#upToMs) return;
+    this.#iterator = state.store.newIterator({ showsDeletions: true });
+    this.#iterator.seek(this.#nextRow);
+  }
+
+  step(): boolean {
+    const iterator = this.#iterator;
+    if (iterator === undefined) return true;
+    const row = iterator.valid() ? iterator.key() : emptyBytes;
+    if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
+    // Each replica removes deleted rows at another time. So they must not count, and the walk must not stop at one.
+    if (!iterator.isDeleted()) {
+      const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
+      if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);
+      this.#take(row, iterator.value());
+    }
+    iterator.next();
+    return false;
+  }
+
+  finish(changed: OnChange): Result {
+    const state = this.#state;
+    const { store, expiries } = state;
+    for (const row of this.#rows) store.delete(row, state.revision);
+    expiries.walkFrom = this.#nextRow;
+    for (const { key, expires } of this.#early) expiries.add(key, expires, 0, state.revision);
+    const keys = [...this.#expired.values()];
+    for (const key of keys) state.leases.detach(key, state.revision);
+    this.#endLeases(keys);
+    if (keys.length > 0) state.revision++;
+    for (const key of keys) {
+      const stored = userKey(key);
+      store.delete(stored, state.revision);
+      changed(stored, undefined, endless);
+    }
+    for (let at = 0; at < keys.length; at++)
+      state.events.add(state.revision, "expired", keys[at]!, 0, at === keys.length - 1);
+    const hasMore = expiries.firstMs <= this.#upToMs || this.#isLeaseDue(state.clockMs);
+    return { status: "OK", revision: state.revision, payload: Uint8Array.of(Number(hasMore)) };
+  }
+
+  abandon(): void {
+    this.#iterator?.close();
+  }
+
+  #take(row: Bytes, value: Bytes): void {
+    const key = keyOfRow(row);
+    const record = this.#state.store.getRecord(userKey(key));
+    this.#rows.push(row);
+    this.readBytes += key.length + (record?.value.length ?? 0);
+    const expires = record?.expires;
+    if (expires === undefined) return;
+    if (expires <= this.#upToMs) this.#expired.set(nameOf(key), key);
+    else if (rowCovers(row, value, expires)) this.#early.push({ key, expires });
+  }
+
+  #stopAt(row: Bytes): true {
+    this.#nextRow = copyBytes(row);
+    this.#iterator?.close();
+    return true;
+  }
+
+  /** Removes due leases, the earliest first, and appends their keys to `keys`. A lease always ends with all its keys. */
+  #endLeases(keys: Bytes[]): void {
+    const { leases, clockMs, revision } = this.#state;
+    let [count, bytes] = [this.#rows.length, 0];
+    while (count < this.#count && bytes < expireBytesMax && this.#isLeaseDue(clockMs)) {
+      const { id, keyCount, keyBytes } = leases.first!;
+      count += Math.max(1, keyCount);
+      bytes += keyBytes;
+      for (const key of leases.keysOf(id)) {
+        leases.detach(key, revision);
+        keys.push(key);
+      }
+      leases.remove(id, revision);
+    }
+    this.finishSteps = count + bytes / stepBytes;
+  }
+
+  #isLeaseDue(timeMs: number): boolean {
+    const { first } = this.#state.leases;
+    return first !== undefined && first.deadlineMs <= timeMs;
+  }
+}

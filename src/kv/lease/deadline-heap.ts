@@ -1,0 +1,57 @@
+/** An item of a DeadlineHeap. */
+export interface Deadline {
+  readonly id: string;
+  readonly deadlineMs: number;
+  /** The position in the heap. Only the heap changes it. */
+  place: number;
+}
+
+/**
+ * A binary heap, ordered by deadline and then by id. So the first item does not depend on the order in which the items were
+ * added, and a replica that has restarted finds the same one as the others.
+ */
+export class DeadlineHeap<Item extends Deadline> {
+  readonly #items: Item[] = [];
+
+  get first(): Item | undefined {
+    return this.#items[0];
+  }
+
+  add(item: Item): void {
+    this.#set(this.#items.length, item);
+    this.moved(item);
+  }
+
+  remove(item: Item): void {
+    const last = this.#items.pop()!;
+    if (last === item) return;
+    this.#set(item.place, last);
+    this.moved(last);
+  }
+
+  /** Restores the order after the deadline of an item has changed. */
+  moved(item: Item): void {
+    const items = this.#items;
+    let at = item.place;
+    for (let parent = (at - 1) >> 1; at > 0 && isBefore(item, items[parent]!); parent = (at - 1) >> 1) {
+      this.#set(at, items[parent]!);
+      at = parent;
+    }
+    for (let child = 2 * at + 1; child < items.length; child = 2 * at + 1) {
+      if (child + 1 < items.length && isBefore(items[child + 1]!, items[child]!)) child++;
+      if (!isBefore(items[child]!, item)) break;
+      this.#set(at, items[child]!);
+      at = child;
+    }
+    this.#set(at, item);
+  }
+
+  #set(place: number, item: Item): void {
+    this.#items[place] = item;
+    item.place = place;
+  }
+}
+
+function isBefore(one: Deadline, other: Deadline): boolean {
+  return one.deadlineMs === other.deadlineMs ? one.id < other.id : one.deadlineMs < other.deadlineMs;
+}

@@ -1,0 +1,48 @@
+import { type Bytes, compareBytes, concatBytes } from "../../lib/bytes.ts";
+import type { ByteWriter } from "../../lib/codec.ts";
+import type { KeyRange } from "../key-range.ts";
+import { attachedPrefix, leasePrefix } from "../keys.ts";
+import { mayVisit, type PageLimits } from "../page-writer.ts";
+import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../range-read.ts";
+import type { State } from "../state.ts";
+import { encodeListedLease } from "./lease-read.ts";
+import { attachedKeyIn, leaseIdIn } from "./lease-rows.ts";
+
+/** Writes one page of leases, or of their keys, as lease-read.ts describes it. `leaseMs` is the present lease time. */
+export function writeLeasePage(
+  output: ByteWriter,
+  { store, leases, revision }: State,
+  read: RangeRead,
+  limits: PageLimits,
+  leaseMs: number,
+): void {
+  const { start, end } = read.keys as KeyRange;
+  const prefix = read.reads === "leases" ? leasePrefix : attachedPrefix;
+  const last = end === undefined ? Uint8Array.of(prefix + 1) : concatBytes([Uint8Array.of(prefix), end]);
+  const startLength = output.length;
+  let count = 0;
+  let next: Bytes | undefined;
+  output.varint(revision);
+  const iterator = store.newIterator({ showsDeletions: true });
+  try {
+    iterator.seek(concatBytes([Uint8Array.of(prefix), start]));
+    for (let visits = 0; iterator.valid() && compareBytes(iterator.key(), last) < 0; iterator.next()) {
+      const row = iterator.key();
+      if (!mayVisit(visits++, output.length - startLength, limits)) {
+        next = rangeReadBytes({ ...read, keys: { start: row.subarray(1), end } });
+        break;
+      }
+      if (iterator.isDeleted()) continue;
+      count++;
+      output.u8(recordRow);
+      if (prefix === attachedPrefix) output.bytes(attachedKeyIn(row));
+      else encodeListedLease(output, leases.get(leaseIdIn(row))!, leaseMs);
+    }
+  } finally {
+    iterator.close();
+  }
+  output.u8(pageEnd);
+  output.varint(count);
+  output.u8(next === undefined ? 0 : 1);
+  if (next !== undefined) output.bytes(next);
+}

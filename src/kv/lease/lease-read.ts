@@ -1,0 +1,76 @@
+/**
+ * Reads of leases. They are range-reads (../range-read.ts), and are answered in pages.
+ *
+ * - `leases` reads a range of ids. A row is: 1, id, ttlMs varint, remainingMs varint, keyCount varint.
+ * - `lease-keys` reads a range of ids with a key after each id. The answer is an ordinary page of keys.
+ *
+ * Leases have no history, so each page shows the present state. A lease that exists during the whole read is on exactly one
+ * page. Example, the row of a lease of 300 ms with 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.
+ */
+import { type Bytes, fromHex } from "../../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { rangeOfPrefix } from "../key-range.ts";
+import { pageEnd, type RangeRead, recordRow } from "../range-read.ts";
+import type { Lease } from "./lease-table.ts";
+
+export interface ListedLease {
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  /** A renewal lets the lease live for this many milliseconds. */
+  readonly ttlMs: number;
+  /** Without a renewal the lease ends after about this many milliseconds. */
+  readonly remainingMs: number;
+  readonly keyCount: number;
+}
+
+export interface LeasePage {
+  readonly leases: readonly ListedLease[];
+  /** The encoded request for the next page; undefined when this is the last page. */
+  readonly next: Bytes | undefined;
+}
+
+/** Returns the read of one lease, or of all leases in the order of their ids. An id is 16 hexadecimal digits. */
+export function leasesRead(id = ""): RangeRead {
+  return {
+    reads: "leases",
+    isReverse: false,
+    revision: 0,
+    limit: 0,
+    bytesMax: 0,
+    keys: rangeOfPrefix(fromHex(id)!),
+  };
+}
+
+/** Returns the read of the keys of one lease. */
+export function leaseKeysRead(id: string): RangeRead {
+  return { ...leasesRead(id), reads: "lease-keys" };
+}
+
+/** Writes a row after its mark. `leaseMs` is the present lease time. */
+export function encodeListedLease(
+  output: ByteWriter,
+  { id, ttlMs, deadlineMs, keyCount }: Lease,
+  leaseMs: number,
+): void {
+  output.id(id);
+  output.varint(ttlMs);
+  output.varint(Math.max(0, deadlineMs - leaseMs));
+  output.varint(keyCount);
+}
+
+/** Decodes the answer to `leasesRead`. Throws DecodeError. */
+export function decodeLeasePage(reader: ByteReader): LeasePage {
+  reader.varint();
+  const leases: ListedLease[] = [];
+  for (let mark = reader.u8(); mark !== pageEnd; mark = reader.u8()) {
+    if (mark !== recordRow) throw new DecodeError(`a page of leases has the unknown mark ${mark}`);
+    leases.push({
+      id: reader.id(),
+      ttlMs: reader.varint(),
+      remainingMs: reader.varint(),
+      keyCount: reader.varint(),
+    });
+  }
+  reader.varint();
+  return { leases, next: reader.u8() === 0 ? undefined : reader.bytes() };
+}

@@ -1,0 +1,75 @@
+/**
+ * The rows of leases in the store.
+ *
+ *     "l", id        ->  ttlMs varint, deadlineMs varint      a lease
+ *     "a", id, key   ->  nothing                              a key that ends with this lease
+ *
+ * An id has 8 bytes, which are not all 0. `deadlineMs` is a lease time: a clock of the cluster that runs only while a leader
+ * works. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
+ */
+import { type Bytes, emptyBytes, toHex } from "../../lib/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { attachedPrefix, leasePrefix } from "../keys.ts";
+import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
+
+export const leaseIdBytes = 8;
+/** The id that stands for no lease in a comparison. */
+export const noLease = "0000000000000000";
+
+export interface LeaseTimes {
+  /** A grant or a renewal lets the lease live for this many milliseconds. */
+  readonly ttlMs: number;
+  /** The lease may end from this lease time on, in ms. */
+  readonly deadlineMs: number;
+}
+
+const scratch = new ByteWriter(16);
+
+export function leaseRowKey(id: string): Bytes {
+  return rowKey(leasePrefix, id, emptyBytes);
+}
+
+export function attachedRowKey(id: string, key: Bytes): Bytes {
+  return rowKey(attachedPrefix, id, key);
+}
+
+/** Returns the id in the key of a row of either kind. Throws DecodeError. */
+export function leaseIdIn(row: Bytes): string {
+  if (row.length <= leaseIdBytes) throw new DecodeError("the row of a lease has no id");
+  return toHex(row.subarray(1, 1 + leaseIdBytes));
+}
+
+/** Returns the client's key in the key of an `a` row. */
+export function attachedKeyIn(row: Bytes): Bytes {
+  return row.subarray(1 + leaseIdBytes);
+}
+
+export function encodeLeaseTimes({ ttlMs, deadlineMs }: LeaseTimes): Bytes {
+  scratch.clear();
+  scratch.varint(ttlMs);
+  scratch.varint(deadlineMs);
+  return scratch.copy();
+}
+
+/** Throws DecodeError. */
+export function decodeLeaseTimes(value: Bytes): LeaseTimes {
+  const reader = new ByteReader(value);
+  const times = { ttlMs: decodeTtl(reader), deadlineMs: reader.varint() };
+  reader.end();
+  return times;
+}
+
+/** Reads the time to live of a lease or a key, in ms. Throws DecodeError when it is outside of the limits. */
+export function decodeTtl(reader: ByteReader): number {
+  const ttlMs = reader.varint();
+  if (ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
+  throw new DecodeError(`a time to live is ${ttlMs} ms, wanted ${ttlMsMin} ms to 10 years`);
+}
+
+function rowKey(prefix: number, id: string, key: Bytes): Bytes {
+  const row = new Uint8Array(1 + leaseIdBytes + key.length);
+  row[0] = prefix;
+  Buffer.prototype.hexWrite.call(row as Buffer, id, 1, leaseIdBytes);
+  row.set(key, 1 + leaseIdBytes);
+  return row;
+}

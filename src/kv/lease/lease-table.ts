@@ -1,0 +1,198 @@
+import { assert } from "../../lib/assert.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { attachedPrefix, leasePrefix } from "../keys.ts";
+import { attachedOverheadBytes } from "../state-limits.ts";
+import type { Store, StoreIterator } from "../store.ts";
+import { DeadlineHeap } from "./deadline-heap.ts";
+import {
+  attachedKeyIn,
+  attachedRowKey,
+  decodeLeaseTimes,
+  encodeLeaseTimes,
+  type LeaseTimes,
+  leaseIdIn,
+  leaseRowKey,
+} from "./lease-rows.ts";
+
+export interface Lease extends LeaseTimes {
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  readonly keyCount: number;
+  /** The sum of `attachedBytesOf` over its keys. */
+  readonly keyBytes: number;
+}
+
+class HeldLease implements Lease {
+  readonly id: string;
+  ttlMs: number;
+  deadlineMs: number;
+  place = 0;
+  /** The names of its keys: see `nameOf`. Undefined before the first key, to save memory. */
+  keys: Set<string> | undefined;
+  keyBytes = 0;
+
+  constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
+    this.id = id;
+    this.ttlMs = ttlMs;
+    this.deadlineMs = deadlineMs;
+  }
+
+  get keyCount(): number {
+    return this.keys?.size ?? 0;
+  }
+}
+
+/**
+ * All leases and their keys, in memory. Each change is also written to the store at once (lease-rows.ts), with the revision
+ * that the caller passes. The table does not change the keys of clients, and checks no limits.
+ */
+export class LeaseTable {
+  readonly #store: Store;
+  readonly #byId = new Map<string, HeldLease>();
+  readonly #byKey = new Map<string, HeldLease>();
+  #deadlines = new DeadlineHeap<HeldLease>();
+  #attachedBytes = 0;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  /** The sum of `keyBytes` over all leases. */
+  get attachedBytes(): number {
+    return this.#attachedBytes;
+  }
+
+  /** The lease that ends first. */
+  get first(): Lease | undefined {
+    return this.#deadlines.first;
+  }
+
+  get(id: string): Lease | undefined {
+    return this.#byId.get(id);
+  }
+
+  /** Returns the id of the lease of a client's key. */
+  leaseOf(key: Bytes): string | undefined {
+    return this.#byKey.size === 0 ? undefined : this.#byKey.get(nameOf(key))?.id;
+  }
+
+  /** Returns the keys of a lease, in their order. */
+  keysOf(id: string): Bytes[] {
+    return [...(this.#byId.get(id)?.keys ?? [])].sort().map(keyOf);
+  }
+
+  /** Replaces the content by the rows of the store. Throws DecodeError when they are damaged. */
+  load(): void {
+    this.#byId.clear();
+    this.#byKey.clear();
+    this.#deadlines = new DeadlineHeap();
+    this.#attachedBytes = 0;
+    for (const row of rowsOf(this.#store, leasePrefix))
+      this.#add(leaseIdIn(row.key()), decodeLeaseTimes(row.value()));
+    for (const row of rowsOf(this.#store, attachedPrefix)) {
+      const lease = this.#byId.get(leaseIdIn(row.key()));
+      if (lease === undefined) throw new DecodeError("a key belongs to a lease that does not exist");
+      this.#link(lease, attachedKeyIn(row.key()));
+    }
+  }
+
+  /** Creates a lease that lives from the lease time `nowMs` on. An existing lease with this id gets the new times. */
+  grant(id: string, ttlMs: number, nowMs: number, revision: number): void {
+    const lease = this.#byId.get(id) ?? this.#add(id, { ttlMs, deadlineMs: nowMs + ttlMs });
+    lease.ttlMs = ttlMs;
+    this.renew(id, nowMs, revision);
+  }
+
+  /** Gives a lease its whole time to live again, and returns this time in ms. Returns 0 when there is no such lease. */
+  renew(id: string, nowMs: number, revision: number): number {
+    const lease = this.#byId.get(id);
+    if (lease === undefined) return 0;
+    lease.deadlineMs = nowMs + lease.ttlMs;
+    this.#deadlines.moved(lease);
+    this.#store.put(leaseRowKey(id), encodeLeaseTimes(lease), revision);
+    return lease.ttlMs;
+  }
+
+  /** Removes a lease, if it exists. Requires that it has no keys. */
+  remove(id: string, revision: number): void {
+    const lease = this.#byId.get(id);
+    if (lease === undefined) return;
+    assert(lease.keyCount === 0, "no key outlives its lease");
+    this.#byId.delete(id);
+    this.#deadlines.remove(lease);
+    this.#store.delete(leaseRowKey(id), revision);
+  }
+
+  /** Makes a client's key a key of this lease, which must exist. The key leaves its earlier lease. */
+  attach(key: Bytes, id: string, revision: number): void {
+    if (this.leaseOf(key) === id) return;
+    this.detach(key, revision);
+    this.#link(this.#byId.get(id)!, key);
+    this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
+  }
+
+  /** Takes a client's key out of its lease, if it has one. Each put calls this, so it never reads the store. */
+  detach(key: Bytes, revision: number): void {
+    if (this.#byKey.size === 0) return;
+    const name = nameOf(key);
+    const lease = this.#byKey.get(name);
+    if (lease === undefined) return;
+    this.#byKey.delete(name);
+    lease.keys!.delete(name);
+    lease.keyBytes -= attachedBytesOf(key);
+    this.#attachedBytes -= attachedBytesOf(key);
+    this.#store.delete(attachedRowKey(lease.id, key), revision);
+  }
+
+  #add(id: string, times: LeaseTimes): HeldLease {
+    const lease = new HeldLease(id, times);
+    this.#byId.set(id, lease);
+    this.#deadlines.add(lease);
+    return lease;
+  }
+
+  #link(lease: HeldLease, key: Bytes): void {
+    const name = nameOf(key);
+    this.#byKey.set(name, lease);
+    lease.keys ??= new Set();
+    lease.keys.add(name);
+    lease.keyBytes += attachedBytesOf(key);
+    this.#attachedBytes += attachedBytesOf(key);
+  }
+}
+
+/** Returns how many bytes a key counts against the limits of leases. */
+export function attachedBytesOf(key: Bytes): number {
+  return key.length + attachedOverheadBytes;
+}
+
+/** Returns a key as a text with one character for each byte. Such texts have the order of their keys. */
+export function nameOf(key: Bytes): string {
+  return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
+}
+
+function keyOf(name: string): Bytes {
+  const key = new Uint8Array(name.length);
+  Buffer.prototype.latin1Write.call(key as Buffer, name, 0, name.length);
+  return key;
+}
+
+/** Yields an iterator once for each row whose key begins with this byte. */
+function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
+  const iterator = store.newIterator({ showsDeletions: true });
+  try {
+    for (
+      iterator.seek(Uint8Array.of(prefix));
+      iterator.valid() && iterator.key()[0] === prefix;
+      iterator.next()
+    )
+      if (!iterator.isDeleted()) yield iterator;
+  } finally {
+    iterator.close();
+  }
+}

@@ -1,0 +1,128 @@
+import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { attachedBytesOf, type LeaseTable } from "../lease/lease-table.ts";
+import type { Status } from "../result-status.ts";
+import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax, leasesMax } from "../state-limits.ts";
+
+/** A lease as the transaction has left it so far. */
+interface ChangedLease {
+  readonly exists: boolean;
+  /** The time to live in ms, if the transaction has granted the lease. Otherwise 0. */
+  readonly grantedMs: number;
+  readonly keyCount: number;
+  readonly keyBytes: number;
+  /** The keys that the transaction has attached, the last one first. */
+  readonly added: AddedKey | undefined;
+}
+
+interface AddedKey {
+  readonly key: Bytes;
+  readonly earlier: AddedKey | undefined;
+}
+
+const missing: ChangedLease = { exists: false, grantedMs: 0, keyCount: 0, keyBytes: 0, added: undefined };
+
+/**
+ * Collects what a transaction does to leases, and checks their limits. A method that returns a failure has changed nothing.
+ * The table of leases itself changes only in `writeGrants` and `writeRevocations`.
+ */
+export class LeaseChanges {
+  readonly #table: LeaseTable;
+  readonly #changed = new Map<string, ChangedLease>();
+  readonly #undo: { readonly id: string; readonly before: ChangedLease }[] = [];
+  #leaseCount: number;
+  #attachedBytes: number;
+
+  constructor(table: LeaseTable) {
+    this.#table = table;
+    this.#leaseCount = table.size;
+    this.#attachedBytes = table.attachedBytes;
+  }
+
+  /** Whether any lease has a key. */
+  get hasKeys(): boolean {
+    return this.#attachedBytes > 0;
+  }
+
+  has(id: string): boolean {
+    return this.#get(id).exists;
+  }
+
+  grant(id: string, ttlMs: number): Status {
+    if (this.has(id)) return "ErrLeaseExists";
+    if (this.#leaseCount >= leasesMax) return "ErrLeaseLimit";
+    this.#change(id, { ...missing, exists: true, grantedMs: ttlMs });
+    return "OK";
+  }
+
+  /** Requires that the lease has no keys any more. */
+  revoke(id: string): void {
+    this.#change(id, missing);
+  }
+
+  /** Moves a key from one lease to another. Undefined stands for no lease. A move to no lease never fails. */
+  move(key: Bytes, from: string | undefined, to: string | undefined): Status {
+    if (from === to) return "OK";
+    const bytes = attachedBytesOf(key);
+    if (to !== undefined) {
+      const lease = this.#get(to);
+      if (!lease.exists) return "ErrNoLease";
+      const [keyCount, keyBytes] = [lease.keyCount + 1, lease.keyBytes + bytes];
+      if (keyCount > leaseKeysMax || keyBytes > leaseKeyBytesMax) return "ErrLeaseLimit";
+      if (from === undefined && this.#attachedBytes + bytes > attachedBytesMax) return "ErrLeaseLimit";
+      this.#change(to, { ...lease, keyCount, keyBytes, added: { key, earlier: lease.added } });
+    }
+    if (from !== undefined) {
+      const lease = this.#get(from);
+      this.#change(from, { ...lease, keyCount: lease.keyCount - 1, keyBytes: lease.keyBytes - bytes });
+    }
+    return "OK";
+  }
+
+  /** Returns the keys that the lease has had during the transaction, in their order. A key may come several times. */
+  keysEverOf(id: string): Bytes[] {
+    const { added } = this.#get(id);
+    const keys = this.#table.keysOf(id);
+    for (let each = added; each !== undefined; each = each.earlier) keys.push(each.key);
+    return added === undefined ? keys : keys.sort(compareBytes);
+  }
+
+  /** The number of changes so far. Pass it to `undoTo` to take back all later changes. */
+  get mark(): number {
+    return this.#undo.length;
+  }
+
+  undoTo(mark: number): void {
+    for (const { id, before } of this.#undo.splice(mark).reverse()) this.#set(id, before);
+  }
+
+  /** Creates the granted leases. Call this before the keys are written. `nowMs` is the lease time. */
+  writeGrants(nowMs: number, revision: number): void {
+    for (const [id, { grantedMs }] of this.#changed)
+      if (grantedMs > 0) this.#table.grant(id, grantedMs, nowMs, revision);
+  }
+
+  /** Removes the revoked leases. Call this after the keys are written. */
+  writeRevocations(revision: number): void {
+    for (const [id, { exists }] of this.#changed) if (!exists) this.#table.remove(id, revision);
+  }
+
+  #get(id: string): ChangedLease {
+    const changed = this.#changed.get(id);
+    if (changed !== undefined) return changed;
+    const lease = this.#table.get(id);
+    if (lease === undefined) return missing;
+    return { ...missing, exists: true, keyCount: lease.keyCount, keyBytes: lease.keyBytes };
+  }
+
+  #change(id: string, lease: ChangedLease): void {
+    this.#undo.push({ id, before: this.#get(id) });
+    this.#set(id, lease);
+  }
+
+  #set(id: string, lease: ChangedLease): void {
+    const before = this.#get(id);
+    this.#leaseCount += Number(lease.exists) - Number(before.exists);
+    this.#attachedBytes += lease.keyBytes - before.keyBytes;
+    this.#changed.set(id, lease);
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * The put of a transaction.
+ *
+ *     put   := flags u8, key bytes, [value bytes], [lease id], [ttlMs varint | atMs varint]
+ *     flags  = 1 returnsPrevious | 2 keeps the value
+ *            | 4 lease or 8 keeps the lease
+ *            | 16 ttlMs or 32 atMs or 48 keeps the expiry
+ *
+ * A put that keeps the value is a **touch**: it changes only the lease or the expiry, and the key gets a new revision.
+ * Example, "a" keeps its value and its lease, and expires in 300 ms: 1A 01 61 AC 02.
+ */
+import type { Bytes } from "../../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { checkTime } from "../command-head.ts";
+import { decodeTtl } from "../lease/lease-rows.ts";
+
+/**
+ * When a key expires: `ttlMs` milliseconds after the transaction, at the wall time `atMs` (ms since 1970), or as before. A
+ * put with an `atMs` that has passed deletes the key.
+ */
+export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "keep";
+
+export interface PutOperation {
+  readonly type: "put";
+  readonly key: Bytes;
+  /**
+   * The new value. With undefined, the key keeps its present value. If there is no such key, the operation fails with
+   * ErrNoKey.
+   */
+  readonly value: Bytes | undefined;
+  readonly returnsPrevious: boolean;
+  /**
+   * The id of the key's lease (16 hexadecimal digits), or "keep". Without it the key has no lease afterwards. The operation
+   * may fail with ErrNoLease or ErrLeaseLimit.
+   */
+  readonly lease?: string | undefined;
+  /** Without it the key has no time to live afterwards. */
+  readonly expiry?: Expiry | undefined;
+}
+
+const returnsPreviousFlag = 1;
+const keepsValueFlag = 2;
+const [leaseFlag, keepsLeaseFlag, leaseFlags] = [4, 8, 12];
+const [ttlFlag, atFlag, expiryFlags] = [16, 32, 48];
+const knownFlags = 63;
+
+export function hasLifetime({ lease, expiry }: PutOperation): boolean {
+  return lease !== undefined || expiry !== undefined;
+}
+
+export function encodePutOperation(writer: ByteWriter, put: PutOperation): void {
+  const { value, lease, expiry } = put;
+  let flags = (put.returnsPrevious ? returnsPreviousFlag : 0) | (value === undefined ? keepsValueFlag : 0);
+  if (lease !== undefined) flags |= lease === "keep" ? keepsLeaseFlag : leaseFlag;
+  if (expiry === "keep") flags |= expiryFlags;
+  else if (expiry !== undefined) flags |= "ttlMs" in expiry ? ttlFlag : atFlag;
+  writer.u8(flags);
+  writer.bytes(put.key);
+  if (value !== undefined) writer.bytes(value);
+  if (lease !== undefined && lease !== "keep") writer.id(lease);
+  if (typeof expiry === "object") writer.varint("ttlMs" in expiry ? expiry.ttlMs : expiry.atMs);
+}
+
+/** Throws DecodeError. */
+export function decodePutOperation(reader: ByteReader): PutOperation {
+  const flags = decodeFlags(reader);
+  return {
+    type: "put",
+    returnsPrevious: (flags & returnsPreviousFlag) !== 0,
+    key: reader.bytes(),
+    value: (flags & keepsValueFlag) === 0 ? reader.bytes() : undefined,
+    lease: decodeLease(reader, flags),
+    expiry: decodeExpiry(reader, flags),
+  };
+}
+
+/** Checks an encoded put, and returns what `hasLifetime` would. Throws the same errors as `decodePutOperation`. */
+export function checkPutOperation(reader: ByteReader): boolean {
+  const flags = decodeFlags(reader);
+  reader.skip();
+  if ((flags & keepsValueFlag) === 0) reader.skip();
+  decodeLease(reader, flags);
+  decodeExpiry(reader, flags);
+  return (flags & (leaseFlags | expiryFlags)) !== 0;
+}
+
+function decodeFlags(reader: ByteReader): number {
+  const flags = reader.u8();
+  if (flags <= knownFlags && (flags & leaseFlags) !== leaseFlags) return flags;
+  throw new DecodeError(`a put has the unknown flags ${flags}`);
+}
+
+function decodeLease(reader: ByteReader, flags: number): string | undefined {
+  if ((flags & keepsLeaseFlag) !== 0) return "keep";
+  return (flags & leaseFlag) === 0 ? undefined : reader.id();
+}
+
+function decodeExpiry(reader: ByteReader, flags: number): Expiry | undefined {
+  const kind = flags & expiryFlags;
+  if (kind === ttlFlag) return { ttlMs: decodeTtl(reader) };
+  if (kind === atFlag) return { atMs: checkTime(reader.varint()) };
+  return kind === 0 ? undefined : "keep";
+}
