@@ -78,7 +78,7 @@ bench: dist/kvraft ## Throughput and latency of three nodes with sync on, beside
 	$(BUN) test/bench/data.ts
 	$(BUN) test/bench/operations.ts
 
-bench-store: $(STAMP) ## The store alone, beside SQLite and LevelDB: KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
+bench-store: $(STAMP) ## The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 	@$(BUN) test/bench/store.ts
 
 bench-data: dist/kvraft ## Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list

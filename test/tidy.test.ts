@@ -13,6 +13,7 @@ const layers: Record<string, readonly string[]> = {
   rpc: ["lib", "env"],
   raftlog: ["lib", "env", "raft"],
   leveldb: ["lib", "env"],
+  level: ["lib", "env", "leveldb"],
   kv: ["lib", "leveldb"],
   config: ["lib"],
   replica: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
@@ -134,7 +135,14 @@ test("only env and cli touch the world", () => {
 test("every file is used", () => {
   const used = new Set(files.flatMap((file) => importsOf(file).map(({ target }) => target)));
   // The program, the library, and what is there for simulators and tests.
-  const roots = ["src/main.ts", "src/client/kv-client.ts", "src/raft/invariants.ts", "src/raft/describe.ts"];
+  const roots = [
+    "src/main.ts",
+    "src/level/kvraft-level.ts",
+    "src/level/worker.ts",
+    "src/client/kv-client.ts",
+    "src/raft/invariants.ts",
+    "src/raft/describe.ts",
+  ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
 });
 

@@ -156,6 +156,17 @@ class BunFile implements DiskFile {
     attempt("sync", this.#path, () => fs.fsyncSync(this.#descriptor));
   }
 
+  beginSync(done: (error?: Error) => void): void {
+    assert(!this.#isClosed, "a file is used before it is closed");
+    this.#writesUnderWay++;
+    // The system reports a failed write once to each descriptor. With the descriptor of `sync`, this call could take the
+    // error away from a `sync` at the same time.
+    fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
+      this.#writeEnded();
+      done(error ? failure("sync", this.#path, error) : undefined);
+    });
+  }
+
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     assert(this.#durable !== undefined, "a file that is written was opened for writing");
@@ -182,7 +193,7 @@ class BunFile implements DiskFile {
   }
 
   /**
-   * Runs after each durable write. If `close` was called during the write, this closes the descriptors. `close`
+   * Runs after each durable write or sync. If `close` was called meanwhile, this closes the descriptors. `close`
    * cannot do it earlier: the system could reuse the descriptor's number for another file, and the write would go
    * into that file.
    */

@@ -63,13 +63,18 @@ interface Crash {
  */
 export class BunWorkers implements Workers {
   readonly #program: string;
+  readonly #keepsProcessAlive: boolean;
 
-  constructor(program: string) {
+  /** With `keepsProcessAlive: false` the process may end while a worker runs, even in the middle of its work. */
+  constructor(program: string, { keepsProcessAlive = true } = {}) {
     this.#program = program;
+    this.#keepsProcessAlive = keepsProcessAlive;
   }
 
   start(receive: (message: unknown) => void): WorkerThread {
-    return new BunWorkerThread(this.#program, receive);
+    const thread = new BunWorkerThread(this.#program, receive);
+    if (!this.#keepsProcessAlive) thread.unref();
+    return thread;
   }
 }
 
@@ -95,6 +100,11 @@ class BunWorkerThread implements WorkerThread {
 
   get slices(): number {
     return Atomics.load(this.#counters, slicesPlace);
+  }
+
+  unref(): void {
+    this.#worker.unref();
+    this.#port.unref();
   }
 
   post(message: unknown): void {

@@ -48,11 +48,16 @@ export interface DiskFile {
   write(offset: number, bytes: Bytes): void;
   sync(): void;
   /**
+   * Syncs without blocking the event loop. All bytes that were written before the call are durable when `done` runs
+   * without an error. `done` never runs before this method returns.
+   */
+  beginSync(done: (error?: Error) => void): void;
+  /**
    * Writes all bytes at the offset, without blocking the event loop. They are durable when `done` runs without an
    * error. The caller must not change `bytes` before `done` runs. `done` never runs before this method returns.
    */
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void;
-  /** Closes the file. If a write is in progress, the file stays open until the write ends. */
+  /** Closes the file. If a write or a sync is in progress, the file stays open until that has ended. */
   close(): void;
 }
 

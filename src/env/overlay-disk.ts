@@ -117,6 +117,10 @@ class OverlayFile implements DiskFile {
 
   sync(): void {}
 
+  beginSync(done: (error?: Error) => void): void {
+    queueMicrotask(() => done());
+  }
+
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void {
     this.write(offset, bytes);
     queueMicrotask(() => done());

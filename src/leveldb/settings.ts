@@ -43,7 +43,7 @@ export function settingsOf(options: LevelDBOptions): Settings {
   };
 }
 
-function wrongOption(name: string, value: unknown, wanted: string): KvraftError {
+export function wrongOption(name: string, value: unknown, wanted: string): KvraftError {
   const found = typeof value === "string" ? `"${value}"` : String(value);
   return new KvraftError(
     "INVALID_ARGUMENT",

@@ -46,11 +46,12 @@ export function openFolder<Store>(
 }
 
 /** See `LevelDB.destroy`. */
-export function destroyFolder(env: StoreEnv, folder: string): void {
+export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?: () => void): void {
   if (env.disk.list(folder).length === 0) return;
   refuseForeignFolder(env.disk, folder, "destroy");
   const lock = takeLock(env, folder);
   try {
+    removeOwnersFiles?.();
     removeStore(env.disk, folder);
   } finally {
     lock.release();

@@ -10,6 +10,8 @@ export interface PartOptions {
   readonly memtableBytesMax: number;
   /** Number of sequence numbers that stay readable. Only the part "history" uses it. */
   readonly history?: number;
+  /** The database that the part "embedded" measures. */
+  readonly subject?: string;
 }
 
 export function partOptions(): PartOptions {

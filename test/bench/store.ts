@@ -6,8 +6,12 @@
  * Options in the environment: KEYS [1000000], ROUNDS [3], SQLITE_ROUNDS [1] because SQLite is slow, SQLITE_SYNCHRONOUS
  * [FULL], SEED [1], JSON=1 for the figures of all rounds instead of the table, BENCH_DIR for the data, PROFILE=folder for
  * a profile of each part.
+ *
+ * A second table shows the embedded database (embedded.ts), with at most EMBEDDED_KEYS [300000]. ONLY=store or
+ * ONLY=embedded prints one table. With CLOCK=processor the second table shows processor time, for a busy machine.
  */
 import { cpus } from "node:os";
+import { measureEmbedded, printEmbedded } from "./embedded.ts";
 import type { ClassicLevelFigures } from "./store-classic-level.ts";
 import type { HistoryFigures } from "./store-history.ts";
 import type { KvraftFigures } from "./store-kvraft.ts";
@@ -19,6 +23,7 @@ import type { SqliteFigures } from "./store-sqlite.ts";
 import { keyBytes, valueBytes } from "./store-workload.ts";
 
 const keys = option("KEYS", 1_000_000, 1000, 100_000_000);
+const embeddedKeys = Math.min(keys, option("EMBEDDED_KEYS", 300_000, 1000, 100_000_000));
 const rounds = option("ROUNDS", 3, 1, 100);
 const sqliteRounds = option("SQLITE_ROUNDS", 1, 0, 100);
 const seed = option("SEED", 1, 0, 2 ** 31 - 1);
@@ -27,11 +32,21 @@ const isJson = process.env["JSON"] === "1";
 
 const parts = new Parts();
 try {
+  const only = process.env["ONLY"];
+  const store = only === "embedded" ? undefined : await runStore();
+  const options = { seed, keys: embeddedKeys, rounds, slowRounds: sqliteRounds };
+  const embedded = only === "store" ? undefined : await measureEmbedded(parts, options);
+  if (isJson) console.log(JSON.stringify({ seed, keys, ...store, embedded }, undefined, 2));
+  else if (embedded !== undefined) printEmbedded(embedded, embeddedKeys);
+} finally {
+  parts.end();
+}
+
+async function runStore(): Promise<object> {
   const measured: Round[] = [];
   for (let round = 0; round < rounds; round++) measured.push(await runRound(round));
   const rows = rowsOf(measured, keys, memtableBytesMax);
-  if (isJson) console.log(JSON.stringify({ seed, keys, rows, rounds: measured }, undefined, 2));
-  else {
+  if (!isJson) {
     console.log(
       `${count(keys)} keys of ${keyBytes} random bytes (seed ${seed}), values of ${valueBytes} bytes that differ at ` +
         `every put, ${rounds} rounds (${Math.min(rounds, sqliteRounds)} of SQLite), medians; ` +
@@ -40,8 +55,7 @@ try {
     printRows(rows);
     for (const note of notes(measured)) console.log(note);
   }
-} finally {
-  parts.end();
+  return { rows, rounds: measured };
 }
 
 async function runRound(round: number): Promise<Round> {

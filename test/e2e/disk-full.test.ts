@@ -3,36 +3,14 @@ import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KVError } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
-import { atEnd, cleanUp, temporaryFolder } from "./processes.ts";
+import { cleanUp, temporaryFolder } from "./processes.ts";
+import { canMount, mountTmpfs, resizeTmpfs } from "./tmpfs.ts";
 import { until } from "./wait.ts";
 
 // The disk is full or refuses a write. Goal: the node stops with status 1 and a clear message, keeps every acknowledged
 // write, and works again when the disk has room.
 
 afterAll(cleanUp);
-
-function run(...command: string[]): boolean {
-  try {
-    return Bun.spawnSync(command).exitCode === 0;
-  } catch {
-    return false;
-  }
-}
-
-/** Mounts a file system of this size. Returns undefined when this user may not mount one. */
-function mountTmpfs(size: string): string | undefined {
-  const folder = temporaryFolder();
-  if (!run("mount", "-t", "tmpfs", "-o", `size=${size}`, "tmpfs", folder)) return undefined;
-  atEnd(() => run("umount", "-l", folder));
-  return folder;
-}
-
-const canMount = (() => {
-  const folder = mountTmpfs("1m");
-  if (folder !== undefined) run("umount", folder);
-  return folder !== undefined;
-})();
-if (!canMount) process.stdout.write("Skipped: a full disk; mounting a tmpfs takes root\n");
 
 /** Writes until the node has stopped. Returns the numbers of the acknowledged writes. */
 async function putUntilItEnds(cluster: Cluster, valueBytes: number): Promise<number[]> {
@@ -79,7 +57,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       await cluster.kill9(0);
       expect(cluster.logOf(0)).not.toContain("bug in kvraft");
 
-      expect(run("mount", "-o", "remount,size=256m", disk)).toBe(true);
+      expect(resizeTmpfs(disk, "256m")).toBe(true);
       cluster.restart(0);
       await cluster.awaitLeader();
       await expectAll(cluster, acknowledged, 50_000);
@@ -99,7 +77,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       for (let number = 0; number < 500; number++)
         await client.put(`key ${number}`, String(number).padStart(50_000, "."));
       expect(await cluster.servers[0]!.ended()).toBe(1);
-      expect(run("mount", "-o", "remount,size=256m", disk)).toBe(true);
+      expect(resizeTmpfs(disk, "256m")).toBe(true);
       cluster.restart(0);
       await cluster.awaitEqual();
     },
@@ -117,7 +95,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       // Such files remain when a kill interrupts a merge.
       const leftovers = ["000900.run", "000901.run"].map((name) => join(data, "store", name));
       for (const path of leftovers) writeFileSync(path, new Uint8Array(8 * 1024 * 1024));
-      run("dd", "if=/dev/zero", `of=${join(disk, "filler")}`, "bs=4096");
+      Bun.spawnSync(["dd", "if=/dev/zero", `of=${join(disk, "filler")}`, "bs=4096"]);
       expect(() => writeFileSync(join(disk, "more"), "more")).toThrow("ENOSPC");
       rmSync(join(disk, "more"), { force: true });
       cluster.restart(0);

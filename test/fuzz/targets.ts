@@ -11,6 +11,7 @@ import { messagesTarget } from "./messages.ts";
 import { raftLogTarget } from "./raft-log.ts";
 import { sqliteTarget, storeTarget } from "./store.ts";
 import { tableBlocksTarget } from "./table-blocks.ts";
+import { writeAheadLogTarget } from "./write-ahead-log.ts";
 
 /** The targets for all code that reads data from outside. */
 export const targets: readonly FuzzTarget[] = [
@@ -22,6 +23,7 @@ export const targets: readonly FuzzTarget[] = [
   impostorTarget,
   identityTarget,
   raftLogTarget,
+  writeAheadLogTarget,
   storeTarget,
   sqliteTarget,
   tableBlocksTarget,

@@ -191,6 +191,7 @@ export class MemoryDisk implements Disk {
         this.#step("sync", path);
         inode.synced = inode.written;
       },
+      beginSync: () => assert(false, "the store syncs nothing beside the event loop"),
       writeDurably: () => assert(false, "the store writes nothing beside the event loop"),
       close: () => {},
     };

@@ -330,6 +330,10 @@ class CrashFile implements DiskFile {
     this.#disk.sync(this.#inode, this.#path);
   }
 
+  beginSync(): void {
+    assert(false, "the Raft log syncs with its writes");
+  }
+
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#disk.writeDurablyTo(this.#inode, this.#path, offset, bytes, done);

@@ -212,6 +212,17 @@ export class SimDisk {
     file.sync();
   }
 
+  /** Makes only those writes durable that came before the call, and only at the end of the sync. */
+  beginSync(process: SimProcess, file: SimFile, path: string, done: (error?: Error) => void): void {
+    this.counts.syncs++;
+    const writes = [...file.unsynced];
+    this.#timeline.at(process.nowMs + this.#between("writeMs"), process, () => {
+      if (this.#weather.failSyncs) return done(this.#failed("sync", path));
+      for (const write of writes) file.harden(write);
+      done();
+    });
+  }
+
   writeDurably(
     process: SimProcess,
     file: SimFile,
@@ -402,6 +413,11 @@ class ProcessFile implements DiskFile {
   sync(): void {
     this.#disk.operate(this.#process, `sync ${this.#path}`);
     this.#disk.sync(this.#process, this.#used(), this.#path);
+  }
+
+  beginSync(done: (error?: Error) => void): void {
+    this.#disk.operate(this.#process, `sync ${this.#path}`);
+    this.#disk.beginSync(this.#process, this.#used(), this.#path, done);
   }
 
   writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void {

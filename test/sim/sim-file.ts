@@ -22,6 +22,10 @@ export class SimFile {
     return this.#visible.view();
   }
 
+  get unsynced(): readonly UnsyncedWrite[] {
+    return this.#unsynced;
+  }
+
   write(offset: number, bytes: Bytes): UnsyncedWrite {
     const write = { offset, bytes: bytes.slice() };
     this.#visible.put(offset, write.bytes);

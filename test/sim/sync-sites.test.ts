@@ -7,10 +7,18 @@ import type { Canary } from "./canary.ts";
 // where the production code makes something durable, with the canary that removes that place. A place that is not in
 // the table is an error. canaries.test.ts runs the canaries.
 
+const embeddedOnly = { because: "no server uses the embedded database; test/level/crash.test.ts" };
+
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
   "src/env/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
+  "src/level/recovery.ts: disk.syncFolder(folder);": embeddedOnly,
+  "src/level/logged-store.ts: this.#log.sync();": embeddedOnly,
+  "src/level/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();": embeddedOnly,
+  "src/level/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);": embeddedOnly,
+  "src/level/write-ahead-log.ts: if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);":
+    embeddedOnly,
   "src/leveldb/run/run-folder.ts: env.disk.syncFolder(folder);": { canary: "sync-store-at-open-removed" },
   "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {
     because: "it belongs to the removal of a whole store, which no node does; test/leveldb/open.test.ts",
@@ -75,7 +83,7 @@ const steps: Record<string, string> = {
   "the tombstones that still hide older rows": "tombstone-dropped-above-bottom",
 };
 
-const site = /\.sync\(\)|\bsyncFolder\(|\.writeDurably\(|#table\.finish\(/;
+const site = /\.sync\(\)|file\.beginSync\(|\bsyncFolder\(|\.writeDurably\(|#table\.finish\(/;
 
 test("every place that makes something durable has a canary or a reason", async () => {
   const places: string[] = [];

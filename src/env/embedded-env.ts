@@ -1,0 +1,41 @@
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { KvraftError } from "../lib/error.ts";
+import { BunClock } from "./bun-clock.ts";
+import { BunDisk } from "./bun-disk.ts";
+import { BunWorkers } from "./bun-workers.ts";
+import type { Env } from "./env.ts";
+import { SqliteTables } from "./sqlite-tables.ts";
+
+/** The part of the outside world that a store needs when it is embedded in another program. */
+export interface EmbeddedEnv extends Pick<Env, "clock" | "disk" | "tables" | "workers" | "random32"> {
+  /** Returns a path that names the same file even after the program has changed its current folder. */
+  absolute(path: string): string;
+}
+
+/** All stores without a limit of their own share one limit of open files, because they share the process. */
+let sharedTables: SqliteTables | undefined;
+
+/**
+ * Returns the real clock, disk and threads. `workerProgram` is the file that a worker runs. A store that the program
+ * does not close does not keep the process alive.
+ */
+export function embeddedEnv(workerProgram: URL, openFilesMax?: number): EmbeddedEnv {
+  const disk = new BunDisk();
+  const program = fileURLToPath(workerProgram);
+  // Without this check, the store would fail only at its first flush, possibly days later.
+  if (!disk.exists(program))
+    throw new KvraftError(
+      "NOT_FOUND",
+      `Cannot find "${program}", which the store runs in a thread; keep kvraft out of bundles (--external kvraft)`,
+    );
+  sharedTables ??= new SqliteTables();
+  return {
+    clock: new BunClock(),
+    disk,
+    tables: openFilesMax === undefined ? sharedTables : new SqliteTables(openFilesMax),
+    workers: new BunWorkers(program, { keepsProcessAlive: false }),
+    random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
+    absolute: (path) => resolve(path),
+  };
+}

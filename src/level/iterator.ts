@@ -1,0 +1,115 @@
+import type { MergingIterator } from "../leveldb/read/merging-iterator.ts";
+import type { ShownRow } from "../leveldb/read/shown-row.ts";
+import { KvraftError } from "../lib/error.ts";
+import { withEmbeddedAdvice } from "./advice.ts";
+import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
+
+/**
+ * LevelDB's iterator. It shows the database as it was when the iterator was made. At first it stands on no key: call a
+ * seek method. Close it, because it keeps memory and files in use.
+ *
+ * A move that meets damage throws CORRUPTION or IO_ERROR, so a loop cannot take the damage for the end of the keys.
+ * `next`, `prev` and the methods that read throw INVALID_ARGUMENT unless `valid()` is true.
+ */
+export class LevelDBIterator {
+  readonly #inner: MergingIterator;
+
+  constructor(inner: MergingIterator) {
+    this.#inner = inner;
+  }
+
+  /** Whether the iterator stands on a key. */
+  valid(): boolean {
+    return this.#inner.valid();
+  }
+
+  /** The error that a move has thrown, if there was one. */
+  status(): KvraftError | undefined {
+    return withEmbeddedAdvice(this.#inner.status());
+  }
+
+  seekToFirst(): void {
+    this.#move(toFirst);
+  }
+
+  seekToLast(): void {
+    this.#move(toLast);
+  }
+
+  /** Moves to the first key at or after `target`. */
+  seek(target: Data): void {
+    this.#move((inner) => inner.seek(keyBytesOf(target)));
+  }
+
+  next(): void {
+    this.#checkValid();
+    this.#move(forward);
+  }
+
+  prev(): void {
+    this.#checkValid();
+    this.#move(backward);
+  }
+
+  /** Returns a copy of the key. */
+  key(): Buffer {
+    const row = this.#row();
+    return bufferOf(row.bytes, row.keyStart, row.keyEnd);
+  }
+
+  /** Returns a copy of the value. */
+  value(): Buffer {
+    const row = this.#row();
+    return bufferOf(row.bytes, row.valueStart, row.valueEnd);
+  }
+
+  keyText(): string {
+    const row = this.#row();
+    return textOf(row.bytes, row.keyStart, row.keyEnd);
+  }
+
+  valueText(): string {
+    const row = this.#row();
+    return textOf(row.bytes, row.valueStart, row.valueEnd);
+  }
+
+  /** Returns a number below 0 if the key comes before `other`, 0 if both are equal, and otherwise a number above 0. */
+  compareKey(other: Data): number {
+    return this.#row().compareKey(keyBytesOf(other));
+  }
+
+  /** Calling it again does nothing. */
+  close(): void {
+    this.#inner.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  #move(move: (inner: MergingIterator) => void): void {
+    try {
+      move(this.#inner);
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  #row(): ShownRow {
+    this.#checkValid();
+    return this.#inner.row();
+  }
+
+  #checkValid(): void {
+    if (this.#inner.valid()) return;
+    throw new KvraftError(
+      "INVALID_ARGUMENT",
+      "Cannot use the iterator: it stands on no key, or was closed; seek first, and check valid()",
+    );
+  }
+}
+
+const toFirst = (inner: MergingIterator) => inner.seekToFirst();
+const toLast = (inner: MergingIterator) => inner.seekToLast();
+const forward = (inner: MergingIterator) => inner.next();
+const backward = (inner: MergingIterator) => inner.prev();

@@ -1,0 +1,267 @@
+/** `kvraft/leveldb`: a durable, ordered key-value database in a folder, with LevelDB's interface. It needs Bun. */
+import type { Clock } from "../env/clock.ts";
+import type { LevelDB as Store } from "../leveldb/level-db.ts";
+import type { ReadOptions as StoreReadOptions, Snapshot as StoreSnapshot } from "../leveldb/options.ts";
+import { destroyFolder } from "../leveldb/store-folder.ts";
+import { WriteBatch } from "../leveldb/write-batch.ts";
+import { type Bytes, copyBytes } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import { withEmbeddedAdvice } from "./advice.ts";
+import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
+import { ownFolder } from "./folder.ts";
+import { GroupCommit, retryMs } from "./group-commit.ts";
+import { LevelDBIterator } from "./iterator.ts";
+import { LoggedStore } from "./logged-store.ts";
+import { envOf, type Options, storeOptionsOf } from "./options.ts";
+import { removeLog } from "./recovery.ts";
+import { ReusedBatch } from "./reused-batch.ts";
+
+export type { Data, LevelDBIterator, Options };
+export { KvraftError, WriteBatch };
+
+export interface WriteOptions {
+  /**
+   * Whether the write, and all writes before it, must be on the disk before the call ends. Then they survive a power cut.
+   * Every write survives the end of the process. Default: false.
+   */
+  readonly sync?: boolean | undefined;
+}
+
+export interface ReadOptions {
+  /** Reads this state instead of the present one. */
+  readonly snapshot?: Snapshot | undefined;
+  /** Whether the blocks that are read go into the cache. Default: true for a get, false for an iterator. */
+  readonly fillCache?: boolean | undefined;
+  /** Has no effect, because every read checks its checksums. */
+  readonly verifyChecksums?: boolean | undefined;
+}
+
+/** A state of the database that never changes. `using` releases it, as `releaseSnapshot` does. */
+export interface Snapshot {
+  [Symbol.dispose](): void;
+}
+
+/** The keys from `start` up to, but without, `limit`. */
+export interface Range {
+  readonly start: Data;
+  readonly limit: Data;
+}
+
+/** The largest batch, in bytes. A batch must fit into the addresses that a full memtable has left. */
+const batchBytesMax = 128 * 1024 * 1024;
+
+/**
+ * Keys are in the order of their bytes. The database copies what it takes and what it returns. All methods block, except
+ * those that return a promise. Errors are KvraftErrors; after `close` the code is CLOSED.
+ */
+export class LevelDB {
+  readonly #clock: Clock;
+  readonly #logged: LoggedStore;
+  readonly #store: Store;
+  readonly #writes: GroupCommit;
+  readonly #batch = new ReusedBatch();
+  readonly #snapshots = new Map<Snapshot, StoreSnapshot>();
+  #isClosed = false;
+
+  /**
+   * Opens and locks the database in a folder, and recovers the writes of its log. Throws NOT_FOUND or EXISTS as the options
+   * say, LOCKED if the database is open, CORRUPTION if it is damaged, and FORMAT for a folder of Google's LevelDB.
+   */
+  static open(folder: string, options: Options = {}): LevelDB {
+    try {
+      return new LevelDB(folder, options);
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  /** Removes the files of a database, and keeps the folder and other files. Throws LOCKED if the database is open. */
+  static destroy(folder: string, options: Options = {}): void {
+    const env = envOf(options);
+    const path = ownFolder(env, folder, "destroy");
+    destroyFolder(env, path, () => removeLog(env.disk, path));
+  }
+
+  private constructor(folder: string, options: Options) {
+    const env = envOf(options);
+    this.#clock = env.clock;
+    this.#logged = new LoggedStore(env, ownFolder(env, folder, "open"), storeOptionsOf(options));
+    this.#store = this.#logged.store;
+    this.#writes = new GroupCommit(this.#logged, env.clock);
+  }
+
+  /** Returns the value, or undefined if the key does not exist. Throws CORRUPTION or IO_ERROR, and names the file. */
+  get(key: Data, options?: ReadOptions): Buffer | undefined {
+    const value = this.#find(key, options);
+    return value && bufferOf(value, 0, value.length);
+  }
+
+  /** Does the same as `get`, and decodes the value as UTF-8. */
+  getText(key: Data, options?: ReadOptions): string | undefined {
+    const value = this.#find(key, options);
+    return value && textOf(value, 0, value.length);
+  }
+
+  has(key: Data, options?: ReadOptions): boolean {
+    return this.#find(key, options) !== undefined;
+  }
+
+  /** Sets a key to a value. See `write`. */
+  put(key: Data, value: Data, options?: WriteOptions): void {
+    this.write(this.#batch.empty().put(key, value), options);
+  }
+
+  /** Deletes a key, which need not exist. See `write`. */
+  delete(key: Data, options?: WriteOptions): void {
+    this.write(this.#batch.empty().delete(key), options);
+  }
+
+  /**
+   * Applies a batch of at most 128 MiB. Readers and crashes see all of its operations or none. An empty batch with `sync`
+   * makes the earlier writes durable.
+   *
+   * Throws NO_SPACE or IO_ERROR if the disk fails. Then reads still work, but every write throws until the database is
+   * opened again. The write that met the failure may or may not exist after that open.
+   */
+  write(batch: WriteBatch, options?: WriteOptions): void {
+    this.#checkBatch(batch);
+    try {
+      this.#writes.write(batch, Boolean(options?.sync));
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  /**
+   * Does the same as `write`, but the event loop goes on while the write waits for a sync or a flush. Writes that wait
+   * together share one sync. All writes apply in the order of their calls. The caller may change the batch at once.
+   */
+  writeAsync(batch: WriteBatch, options?: WriteOptions): Promise<void> {
+    try {
+      this.#checkBatch(batch);
+      return Promise.resolve(this.#writes.writeAsync(batch, Boolean(options?.sync)));
+    } catch (error) {
+      return Promise.reject(withEmbeddedAdvice(error));
+    }
+  }
+
+  newIterator(options?: ReadOptions): LevelDBIterator {
+    return new LevelDBIterator(this.#store.newIterator(this.#readOptions(options)));
+  }
+
+  /** Returns the present state. A snapshot copies nothing, but keeps memory and files in use until it is released. */
+  getSnapshot(): Snapshot {
+    const snapshot: Snapshot = { [Symbol.dispose]: () => this.releaseSnapshot(snapshot) };
+    this.#snapshots.set(snapshot, this.#store.getSnapshot());
+    return snapshot;
+  }
+
+  /** Iterators that were made from the snapshot stay valid. Calling it again, or after `close`, does nothing. */
+  releaseSnapshot(snapshot: Snapshot): void {
+    const inner = this.#snapshots.get(snapshot);
+    this.#snapshots.delete(snapshot);
+    if (inner !== undefined) this.#store.releaseSnapshot(inner);
+  }
+
+  /** Returns the text of a property, such as `leveldb.stats`, or undefined if there is no such property. */
+  getProperty(name: string): string | undefined {
+    return this.#store.getProperty(name);
+  }
+
+  /** Returns about how many bytes each range takes up in files. Writes that are not flushed yet do not count. */
+  approximateSizes(ranges: readonly Range[]): number[] {
+    return this.#store.approximateSizes(
+      ranges.map(({ start, limit }) => ({ start: keyBytesOf(start), limit: keyBytesOf(limit) })),
+    );
+  }
+
+  /**
+   * Flushes the write buffer, and frees the space of deleted and overwritten values from `begin` to `end`. Both are
+   * included, and undefined means no limit. Throws as `write` does.
+   */
+  compactRange(begin?: Data, end?: Data): void {
+    try {
+      for (const _ of this.#compaction(begin, end)) this.#store.pause(retryMs);
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  /** Does the same as `compactRange`, while reads, writes and the event loop go on. */
+  async compactRangeAsync(begin?: Data, end?: Data): Promise<void> {
+    try {
+      for (const _ of this.#compaction(begin, end)) {
+        await new Promise<void>((resolve) => this.#clock.after(retryMs, resolve));
+        this.#checkOpen();
+        this.#store.pause(0);
+      }
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  /**
+   * Finishes the writes that wait, and makes all writes durable unless a write has failed. Then closes the iterators,
+   * releases the snapshots and unlocks the folder, even if it throws. Calling it again does nothing.
+   */
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#snapshots.clear();
+    this.#writes.finish();
+    this.#logged.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  /** Does the steps of a compaction. Yields whenever the caller must wait for the worker. */
+  *#compaction(begin: Data | undefined, end: Data | undefined): IterableIterator<void> {
+    this.#checkOpen();
+    const [first, last] = [begin, end].map((key) => (key === undefined ? key : copyBytes(keyBytesOf(key))));
+    const store = this.#store;
+    while (!this.#logged.trySeal()) yield;
+    const { sequence } = store;
+    while (store.applied.index < sequence || store.isCompacting) yield;
+    store.beginCompactRange(first, last);
+    while (store.isCompacting) yield;
+  }
+
+  #find(key: Data, options: ReadOptions | undefined): Bytes | undefined {
+    try {
+      return this.#store.get(keyBytesOf(key), this.#readOptions(options));
+    } catch (error) {
+      throw withEmbeddedAdvice(error);
+    }
+  }
+
+  /** Returns undefined for the default options, because the store has a faster path for them. */
+  #readOptions(options: ReadOptions | undefined): StoreReadOptions | undefined {
+    const fillCache = options?.fillCache;
+    if (options?.snapshot === undefined) return fillCache === undefined ? undefined : { fillCache };
+    this.#checkOpen();
+    const snapshot = this.#snapshots.get(options.snapshot);
+    if (snapshot !== undefined) return { snapshot, fillCache };
+    throw new KvraftError(
+      "INVALID_ARGUMENT",
+      "Cannot read the snapshot: it was released, or belongs to another database; take a new one",
+    );
+  }
+
+  #checkBatch(batch: WriteBatch): void {
+    this.#checkOpen();
+    if (!(batch instanceof WriteBatch))
+      throw new KvraftError("INVALID_ARGUMENT", "Cannot write: the argument is no batch; pass a WriteBatch");
+    if (batch.approximateSize > batchBytesMax)
+      throw new KvraftError(
+        "INVALID_ARGUMENT",
+        `Cannot write ${batch.approximateSize} bytes at once: at most ${batchBytesMax} are allowed; divide the batch`,
+      );
+  }
+
+  #checkOpen(): void {
+    if (this.#isClosed)
+      throw new KvraftError("CLOSED", "Cannot use the database: it was closed; open it again");
+  }
+}

@@ -1,0 +1,129 @@
+import type { DiskFile } from "../env/disk.ts";
+import type { EmbeddedEnv } from "../env/embedded-env.ts";
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import { type LogFile, logFileOf, writeRecord } from "./log-record.ts";
+
+/** A larger buffer, in bytes, is not kept for the next record. Otherwise one huge batch would occupy memory for ever. */
+export const keptBufferBytesMax = 4 * 1024 * 1024;
+
+interface OpenLogFile extends LogFile {
+  readonly file: DiskFile;
+  bytes: number;
+  lastSequence: number;
+}
+
+/**
+ * Appends writes to the log. There is one file for each memtable that is not flushed yet. After any call has failed, the
+ * content of the files is unknown, and the owner may only call `close`.
+ */
+export class WriteAheadLog {
+  readonly #env: EmbeddedEnv;
+  readonly #folder: string;
+  /** Oldest first. */
+  readonly #files: OpenLogFile[] = [];
+  /** The file that takes the next record. Undefined if the next record begins a new file. */
+  #current: OpenLogFile | undefined;
+  #writer = new ByteWriter();
+  #sequence: number;
+  #synced: number;
+  #areNamesSynced = true;
+
+  /** Requires a folder without a log, and a store in which all writes up to `sequence` are durable. */
+  constructor(env: EmbeddedEnv, folder: string, sequence: number) {
+    this.#env = env;
+    this.#folder = folder;
+    this.#sequence = sequence;
+    this.#synced = sequence;
+  }
+
+  /** The size of all files. */
+  get bytes(): number {
+    return this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
+  }
+
+  /** Appends the next write. When the call returns, the write survives the end of the process, but not a power cut. */
+  append(payload: Bytes): void {
+    this.#sequence++;
+    this.#current ??= this.#create();
+    this.#write(this.#current, payload);
+  }
+
+  /** Makes all writes so far durable. */
+  sync(): void {
+    for (const { file } of this.#prepareSync()) file.sync();
+    this.#synced = this.#sequence;
+  }
+
+  /** Does the same as `sync` beside the event loop. Calls `done` once, and never before the method has returned. */
+  beginSync(done: (error?: Error) => void): void {
+    const sequence = this.#sequence;
+    const files = this.#prepareSync();
+    if (files.length === 0) return this.#env.clock.soon(done);
+    let remaining = files.length;
+    let failure: Error | undefined;
+    const ended = (error?: Error): void => {
+      failure ??= error;
+      if (--remaining > 0) return;
+      if (failure === undefined) this.#synced = Math.max(this.#synced, sequence);
+      done(failure);
+    };
+    for (const { file } of files) file.beginSync(ended);
+  }
+
+  /** Notes in the log which writes are durable. Then a reader cannot mistake damage in them for an unfinished write. */
+  noteSynced(): void {
+    const newest = this.#files.at(-1);
+    if (newest !== undefined) this.#write(newest, emptyBytes);
+  }
+
+  /** Lets the next write begin a new file. */
+  endFile(): void {
+    this.#current = undefined;
+  }
+
+  /**
+   * Removes the ended files whose writes are all durable in the store. The removal needs no sync: if a file comes back,
+   * a reader skips its writes.
+   */
+  dropUpTo(sequence: number): void {
+    while (this.#files[0] !== this.#current && this.#files[0]!.lastSequence <= sequence) {
+      const { file, path } = this.#files.shift()!;
+      file.close();
+      this.#env.disk.remove(path);
+    }
+  }
+
+  close(): void {
+    for (const { file } of this.#files.splice(0)) file.close();
+    this.#current = undefined;
+  }
+
+  /**
+   * Makes the names of the files durable, and returns the files that need a sync. These include older files, because a
+   * reader stops at the first write that is missing.
+   */
+  #prepareSync(): OpenLogFile[] {
+    if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);
+    this.#areNamesSynced = true;
+    return this.#files.filter(({ lastSequence }) => lastSequence > this.#synced);
+  }
+
+  #create(): OpenLogFile {
+    const { path, salt } = logFileOf(this.#folder, this.#sequence, this.#env.random32());
+    const created = { path, salt, file: this.#env.disk.open(path, "create"), bytes: 0, lastSequence: 0 };
+    this.#areNamesSynced = false;
+    this.#files.push(created);
+    return created;
+  }
+
+  #write(target: OpenLogFile, payload: Bytes): void {
+    const writer = this.#writer;
+    writer.clear();
+    writeRecord(writer, { sequence: this.#sequence, synced: this.#synced, payload }, target.salt);
+    target.file.write(target.bytes, writer.view());
+    target.bytes += writer.length;
+    target.lastSequence = this.#sequence;
+    if (writer.capacity > keptBufferBytesMax) this.#writer = new ByteWriter();
+  }
+}
