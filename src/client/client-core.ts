@@ -4,13 +4,13 @@ import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import type { Address } from "../lib/address.ts";
 import type { ByteReader } from "../lib/codec.ts";
-import type { ClientEnd } from "../rpc/client-end.ts";
+import type { ClientEnd, ClientEndOptions } from "../rpc/client-end.ts";
 import { ExpectedCluster } from "../rpc/expected-cluster.ts";
 import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import type { Change, SendChange } from "./change.ts";
-import { clientEndsOf, configuredTimeoutOf } from "./client-ends.ts";
+import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
@@ -70,8 +70,8 @@ export class ClientCore {
   /**
    * Returns a new connection (ClientEnd) for this address. If the client is closed, the connection is closed at once.
    */
-  endOf(address: Address): ClientEnd {
-    const end = clientEndsOf([address], this.env)[0]!;
+  endOf(address: Address, options: ClientEndOptions = {}): ClientEnd {
+    const end = newClientEnd(address, this.env, noId, options);
     end.expectCluster(this.cluster);
     if (this.#isClosed) void end.close();
     return end;

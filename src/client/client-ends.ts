@@ -5,7 +5,7 @@ import { readGivenFile } from "../env/read-given-file.ts";
 import type { Address } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
-import { ClientEnd } from "../rpc/client-end.ts";
+import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
@@ -62,8 +62,15 @@ export async function tryConnect(
  * clientEndsOf([{ host: "db1", port: 5001 }, "db2:5001"]);
  */
 export function clientEndsOf(servers: GivenServers, env = realClientEnv(), clusterId?: string): ClientEnd[] {
-  const ours = clusterId === undefined ? hello : { ...hello, clusterId };
-  return checkServers(servers).map(
-    (address) => new ClientEnd(env, address, ours, { closeGraceMs: clientCloseGraceMs }),
-  );
+  return checkServers(servers).map((address) => newClientEnd(address, env, clusterId));
+}
+
+export function newClientEnd(
+  address: Address,
+  env: ClientEndEnv,
+  clusterId = noId,
+  options: ClientEndOptions = {},
+): ClientEnd {
+  const all = { ...options, closeGraceMs: clientCloseGraceMs };
+  return new ClientEnd(env, checkAddress(address), { ...hello, clusterId }, all);
 }

@@ -49,6 +49,11 @@ import type {
   ReadyTransaction,
   ThenResult,
 } from "./transaction-builder.ts";
+import { ClientWatches } from "./watch/client-watches.ts";
+import { type FollowUpdate, follow } from "./watch/follow.ts";
+import type { Watch } from "./watch/open-watch.ts";
+import type { WatchEvent, WatchUpdate } from "./watch/watch-event.ts";
+import type { FollowOptions, WatchOptions } from "./watch/watch-options.ts";
 
 export type { Address } from "../lib/address.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
@@ -65,6 +70,8 @@ export type {
   CompleteTransaction,
   ConditionalTransaction,
   ElseResult,
+  FollowOptions,
+  FollowUpdate,
   FoundRange,
   GivenBytes,
   GivenRange,
@@ -91,6 +98,10 @@ export type {
   StaleOptions,
   ThenResult,
   VersionsOptions,
+  Watch,
+  WatchEvent,
+  WatchOptions,
+  WatchUpdate,
 };
 export { clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect };
 
@@ -137,6 +148,7 @@ export function makeKVClient(
 export class KVClient extends KeyClient {
   readonly #core: ClientCore;
   readonly #members: MemberCalls;
+  readonly #watches: ClientWatches;
   /** The connections of open snapshots. */
   readonly #snapshotEnds = new Set<ClientEnd>();
 
@@ -144,6 +156,7 @@ export class KVClient extends KeyClient {
     const core = new ClientCore(ends, options);
     super(core);
     this.#core = core;
+    this.#watches = new ClientWatches(core);
     this.#members = new MemberCalls(core.calls, core.timeoutMs);
   }
 
@@ -151,6 +164,38 @@ export class KVClient extends KeyClient {
   get clusterId(): string | undefined {
     const { clusterId } = this.#core.cluster;
     return clusterId === noId ? undefined : clusterId;
+  }
+
+  /**
+   * Watches a key, a prefix or a range. The loop gets each revision that changes these keys, in order, exactly once, and
+   * with all its events together. When a server fails, the watch continues on another one; it waits for a server as long as
+   * necessary. A slow loop loses nothing and needs no more memory. Throws TypeError when an option is not valid.
+   *
+   * Without `from`, the watch starts a moment after this call. To be sure that it sees a write, wait for `started` first.
+   *
+   * The loop throws a KVError when the watch cannot go on:
+   *
+   * - `ErrCompacted`: the next events are not kept any more. `oldestRevision` is the lowest possible `from`.
+   * - `ErrBusy`: the client has 20,000 watches already, or the server has 100,000.
+   * - `Deadline`: the watch did not start within its time limit.
+   * - `Unreachable`: all known servers belong to another cluster now.
+   * - `Aborted`, `Closed`: the signal was aborted, or the client was closed.
+   *
+   * @example
+   * for await (const { events } of client.watch({ prefix: "user/" }))
+   *   for (const { type, keyText, record } of events) console.log(type, keyText, record?.valueText);
+   */
+  watch(options: WatchOptions = {}): Watch {
+    return this.#watches.watch(options);
+  }
+
+  /**
+   * Delivers the present keys of a range as puts, and then all later changes, without a gap or an overlap. The first update
+   * with `isComplete` ends the present keys; it comes also for an empty range. The work begins with the loop. The loop
+   * throws the errors of `scan` and `watch`.
+   */
+  follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
+    return follow(this, options);
   }
 
   /**
@@ -235,7 +280,11 @@ export class KVClient extends KeyClient {
    * second call has no further effect.
    */
   async close(): Promise<void> {
-    await Promise.all([this.#core.close(), ...[...this.#snapshotEnds].map((end) => end.close())]);
+    await Promise.all([
+      this.#core.close(),
+      this.#watches.close(),
+      ...[...this.#snapshotEnds].map((end) => end.close()),
+    ]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

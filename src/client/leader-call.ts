@@ -5,6 +5,7 @@ import { messageOf } from "../lib/error.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import type { Method } from "../rpc/method.ts";
 import type { CallResult, PendingCall } from "../rpc/pending-calls.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../rpc/request.ts";
 import { type Failure, type Reply, replyOf } from "./call-reply.ts";
 import { connectPatienceMs, lastMomentMs, noneAsked } from "./client-limits.ts";
@@ -21,7 +22,7 @@ export interface LeaderRequest<T> {
   readonly method: Method;
   /** Appends the arguments, which follow the head of the request. */
   write(body: ByteWriter): void;
-  read(payload: ByteReader): T;
+  read(payload: ByteReader, head: AnswerHead): T;
   /** The time limit of one attempt, in ms. */
   readonly attemptMs: number;
   /**

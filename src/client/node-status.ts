@@ -71,6 +71,8 @@ export interface NodeStatus {
   readonly followers?: readonly FollowerStatus[];
   /** The size of the Raft log on the node's disk, in bytes. */
   readonly logBytes?: number;
+  /** The number of open watches on this node. */
+  readonly watches?: number;
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;
 }
@@ -90,6 +92,7 @@ const numberKeys = [
   "leaseTimeMs",
   "wallTimeMs",
   "logBytes",
+  "watches",
 ] as const;
 const followerTextKeys = ["nodeId", "address", "name", "role", "state"] as const;
 const followerNumberKeys = ["match", "lag"] as const;

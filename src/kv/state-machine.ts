@@ -17,6 +17,7 @@ import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { type Execution, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
+import type { HistoryListener } from "./history/event-log.ts";
 import type { Event } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
 import type { KeyRecord } from "./key-record.ts";
@@ -92,7 +93,7 @@ export class StateMachine {
    */
   reload(applied: number): void {
     const state = this.#state;
-    const { store } = state;
+    const { store, revision: oldRevision } = state;
     this.#running?.execution.abandon();
     this.#running = undefined;
     this.#applied = applied;
@@ -113,6 +114,7 @@ export class StateMachine {
       const boots = store.get(bootsKey);
       state.boots = boots === undefined ? new Map() : decodeBoots(boots);
       state.bootsChanges++;
+      state.events.listener?.replaced(oldRevision);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       throw new KvraftError("CORRUPTION", `Cannot read the state: ${error.message}; ${replaceNodeAdvice}`);
@@ -277,6 +279,16 @@ export class StateMachine {
   /** Returns the value of a key, its revisions and the number of its versions. */
   getRecord(key: Bytes): KeyRecord | undefined {
     return this.#state.store.getRecord(userKey(key));
+  }
+
+  /** Returns the record that a key had at a revision. Requires a revision from `compactRevision` to the present one. */
+  getRecordAt(key: Bytes, revision: number): KeyRecord | undefined {
+    return this.#state.store.getRecord(userKey(key), { sequence: revision });
+  }
+
+  /** Sets the one listener that learns of all later events. */
+  listen(listener: HistoryListener): void {
+    this.#state.events.listener = listener;
   }
 
   /**

@@ -1,7 +1,7 @@
 /**
  * The methods of requests and messages. The numbers are sent over the network, so they never change and are never reused.
  * Clients call the methods 1 to 15 (KVServer). Servers call them, too, when they forward a request of a client. Only servers
- * call the methods from 16 on (Raft).
+ * call the methods 16 to 47 (Raft). The methods from 48 on are for clients, and are never forwarded.
  */
 export const method = {
   get: 1,
@@ -30,9 +30,11 @@ export const method = {
   stateHash: 24,
   boots: 25,
   form: 32,
+  watch: 48,
+  watchNotice: 49,
 } as const;
 
-/** The largest number of a method for clients. */
+/** The largest number of a method that a server may forward for a client. */
 export const clientMethodMax = 15;
 
 export type Method = (typeof method)[keyof typeof method];
@@ -64,6 +66,8 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.stateHash]: "Raft.StateHash",
   [method.boots]: "Raft.Boots",
   [method.form]: "Raft.Form",
+  [method.watch]: "KVServer.Watch",
+  [method.watchNotice]: "KVServer.WatchNotice",
 };
 
 /**

@@ -18,6 +18,7 @@ import { KvService } from "../service/kv-service.ts";
 import { MemberRequests } from "../service/member-requests.ts";
 import { Replies } from "../service/replies.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
+import { WatchRequests } from "../service/watch/watch-requests.ts";
 import { OwnAddress } from "./own-address.ts";
 import { statusOf } from "./status-report.ts";
 
@@ -40,7 +41,7 @@ export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted
  * All replies of one turn of the event loop are sent together.
  *
  *     a request --> ClientRequests --> KvService --> replica.driver (proposals and reads), or Forwarder --> the leader
- *                                  --> MemberRequests, SnapshotRequests
+ *                                  --> MemberRequests, SnapshotRequests, WatchRequests
  *     replica --results, confirmed reads, lost leadership--> the services --> Replies --> the connections, once per turn
  */
 export class Node {
@@ -50,6 +51,7 @@ export class Node {
   readonly #requests: ClientRequests;
   readonly #memberRequests: MemberRequests;
   readonly #snapshotRequests: SnapshotRequests;
+  readonly #watchRequests: WatchRequests;
   readonly #ownAddress: OwnAddress;
   readonly #dirty = new DirtyConnections(() => this.replica.driver.schedule());
   #expiry: Timer | undefined;
@@ -72,14 +74,16 @@ export class Node {
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
     });
+    const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
       term: () => raft.term,
       revision: () => machine.revision,
       leaseMs: () => time.leaseMs,
       wallMs: () => (machine.firstExpiryMs === Number.POSITIVE_INFINITY ? undefined : time.wallMs),
       leaderAddress,
-      markDirty: (connection) => this.#dirty.mark(connection),
+      markDirty,
     });
+    this.#watchRequests = new WatchRequests({ watches: this.service.watches, replies, freshness, markDirty });
     this.#snapshotRequests = new SnapshotRequests({
       clock,
       store,
@@ -102,6 +106,7 @@ export class Node {
       ...{ service: this.service, forwarder, replies, leaderAddress, level },
       isReady: () => driver.isReady,
       others: (replyTo, reader, remainingMs) =>
+        this.#watchRequests.dispatch(replyTo, reader) ||
         this.#memberRequests.dispatch(replyTo, reader, remainingMs) ||
         this.#snapshotRequests.dispatch(replyTo, reader, remainingMs),
       statusJson: () => JSON.stringify(this.#status()),
@@ -146,6 +151,7 @@ export class Node {
     this.#expiry?.cancel();
     this.#snapshotRequests.stop();
     this.#ownAddress.stop();
+    this.service.watches.stop();
     this.#lostLeadership();
     this.#dirty.flush();
   }
@@ -164,6 +170,7 @@ export class Node {
       turnBegins: () => this.service.turnBegins(),
       turnEnds: () => {
         this.service.turnEnds();
+        this.#watchRequests.turnEnds();
         this.#memberRequests.turn();
         this.#dirty.flush();
       },
@@ -194,6 +201,7 @@ export class Node {
     this.replica.level.check();
     this.replica.history.check();
     this.service.expire();
+    this.service.watches.sweep();
     this.#memberRequests.expire();
     this.#snapshotRequests.expire();
     this.replica.boots.tick();
@@ -205,6 +213,7 @@ export class Node {
     const { config, level } = this.#options;
     return {
       ...statusOf(ownProfile(config, level), replica),
+      watches: this.service.watches.count,
       ...(replica.raft.isLeader ? { followers: this.#memberRequests.followers() } : {}),
     };
   }

@@ -21,6 +21,7 @@ import { ReadyReads } from "./ready-reads.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
 import { type Waiter, Waiters } from "./waiters.ts";
+import { Watches } from "./watch/watches.ts";
 
 export interface KvServiceOptions {
   readonly clock: Clock;
@@ -44,7 +45,7 @@ interface Behind {
 }
 
 /**
- * Answers the requests of clients that read or write keys. This class does not depend on a network protocol.
+ * Answers the requests of clients that read, write or watch keys. This class does not depend on a network protocol.
  *
  * Clients may send requests to any member. A member that does not lead forwards commands to the leader. It answers reads
  * itself: it asks the leader for a log index, and waits until it has applied the log up to this index. The leader answers
@@ -54,6 +55,7 @@ interface Behind {
  * In each turn the service spends only a few milliseconds on answers to reads.
  */
 export class KvService {
+  readonly watches: Watches;
   readonly #options: KvServiceOptions;
   readonly #waiters = new Waiters<Proposer>();
   /**
@@ -77,6 +79,7 @@ export class KvService {
   constructor(options: KvServiceOptions) {
     this.#options = options;
     this.#ready = new ReadyReads(options);
+    this.watches = new Watches(options);
   }
 
   /**
@@ -203,8 +206,9 @@ export class KvService {
     else this.#askLeader(reads);
   }
 
-  /** Answers the reads that have waited for entries which are applied now. Called at the end of a turn of the event loop. */
+  /** Sends events, and answers the reads whose entries are applied now. Called at the end of a turn of the event loop. */
   turnEnds(): void {
+    this.watches.turnEnds();
     const { applied } = this.#options.driver;
     if (this.#behind.length === 0 || this.#behind[0]!.index > applied.index) return;
     while (this.#behind.length > 0 && this.#behind[0]!.index <= applied.index)
@@ -229,12 +233,14 @@ export class KvService {
    */
   hasRoomAgain(source: Source): void {
     this.#ready.hasRoomAgain(source);
+    this.watches.hasRoomAgain(source);
     if (this.#ready.count > 0) this.#options.driver.schedule();
   }
 
-  /** Drops the reads of a closed connection. */
+  /** Drops the reads and the watches of a closed connection. */
   left(source: Source): void {
     this.#ready.left(source);
+    this.watches.left(source);
   }
 
   /**

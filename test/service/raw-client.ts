@@ -95,7 +95,8 @@ export class RawClient {
         Object.assign(reply, { text, oldestRevision });
       } else {
         Object.assign(reply, decodeAnswerHead(reader));
-        if (number === method.propose || number === method.range) reply.payload = reader.rest();
+        if (number === method.propose || number === method.range || number === method.watch)
+          reply.payload = reader.rest();
         else if (reader.remaining > 0) reply.value = fromUtf8(reader.bytes());
       }
     });

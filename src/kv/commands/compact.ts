@@ -42,6 +42,7 @@ export function executeCompact(state: State, command: CompactCommand): Result {
 }
 
 export function raiseCompactRevision(state: State, revision: number): void {
+  state.events.listener?.compacting(revision);
   state.compactRevision = revision;
   state.store.raiseHistoryFloor(revision);
 }

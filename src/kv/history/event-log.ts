@@ -31,12 +31,23 @@ export interface Clocks {
   readonly wallOffsetMs: number;
 }
 
+/** Learns at once what happens to the history. It must not change the state. */
+export interface HistoryListener {
+  /** A command that is being applied changes a key. `key` is valid only during the call. */
+  changed(revision: number, kind: EventKind, key: Bytes): void;
+  /** This revision is about to become the oldest one that can be read. */
+  compacting(revision: number): void;
+  /** A newer state has replaced the state with `oldRevision`. The events in between are only in the store. */
+  replaced(oldRevision: number): void;
+}
+
 /**
  * Notes each change of a key, in groups that become rows of the store (event-row.ts). The newest group is in memory.
  * `save` writes it to the store before each flush, and a restart reads it back. So a put costs a few bytes in memory, and
  * one put in 64 writes a row.
  */
 export class EventLog {
+  listener: HistoryListener | undefined = undefined;
   readonly #store: Store;
   readonly #clocks: Clocks;
   /** The row of the open group. Empty when the next event begins a group. */
@@ -162,6 +173,7 @@ export class EventLog {
     if (row.length === 0) this.#begin(revision);
     row.u8(kind);
     row.bytes(key);
+    this.listener?.changed(revision, eventKinds[kind & ~lastFlag]!, key);
     this.#isSaved = false;
     this.#lastChangeMs = this.#clocks.clockMs;
     this.#bytes += changeBytes(key.length, valueBytes);

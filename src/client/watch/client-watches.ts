@@ -1,0 +1,203 @@
+import type { Timer } from "../../env/clock.ts";
+import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/history/watch-messages.ts";
+import { type Address, formatAddress } from "../../lib/address.ts";
+import { method } from "../../rpc/method.ts";
+import { timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { attemptTimeoutMs } from "../client-limits.ts";
+import { DeadlineTimer } from "../deadline-timer.ts";
+import { checkRevision } from "../given-numbers.ts";
+import { KVError } from "../kv-error.ts";
+import type { LeaderRequest } from "../leader-call.ts";
+import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
+import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";
+import { selectionOf, type WatchOptions } from "./watch-options.ts";
+
+/** When all servers have failed, the client pauses this many milliseconds before it tries them again. */
+const roundPauseMs = 250;
+
+/** Asks the leader for a revision that includes every acknowledged write. */
+const presentRevision: LeaderRequest<number> = {
+  name: "watch",
+  method: method.readIndex,
+  write: () => {},
+  read: (_, { revision }) => revision,
+  attemptMs: attemptTimeoutMs,
+};
+
+/**
+ * All watches of one client. They share one connection to one server, at first the leader. When that server fails, they
+ * move to another server, and each watch continues at its own revision.
+ */
+export class ClientWatches implements WatchOwner, WatchConnectionOwner {
+  readonly #core: ClientCore;
+  readonly #watches = new Map<number, OpenWatch>();
+  #lastId = 0;
+  /** The watches that no server has accepted yet, with their deadlines. */
+  readonly #starting = new Map<OpenWatch, number>();
+  readonly #deadlines: DeadlineTimer;
+  /** The watches of this turn of the event loop that need the present revision, by their time limits. */
+  readonly #unplaced = new Map<number, OpenWatch[]>();
+  /** The watches whose `onDelay` was last called with a reason. */
+  readonly #delayed = new Set<OpenWatch>();
+  #connection: WatchConnection | undefined;
+  #server = "";
+  /** The timer for the next connection. */
+  #pause: Timer | undefined;
+  /** The servers that have failed in this round, and whether each belongs to another cluster. */
+  readonly #failed = new Map<string, boolean>();
+  #lastFailure: string | undefined;
+
+  constructor(core: ClientCore) {
+    this.#core = core;
+    this.#deadlines = new DeadlineTimer(core.env.clock, () => this.#expire());
+  }
+
+  /** Throws TypeError when an option is not valid. */
+  watch(options: WatchOptions): Watch {
+    const selection = selectionOf(options);
+    const from = checkRevision(options.from);
+    const timeoutMs = timeoutOf(options, this.#core.timeoutMs);
+    const watch = new OpenWatch(this, ++this.#lastId, selection, { ...options });
+    if (this.#core.calls.isClosed) watch.stop(closedError());
+    if (this.#watches.size === clientWatchesMax)
+      watch.stop(new KVError("refused", "ErrBusy", tooManyWatchesText("client", clientWatchesMax)));
+    if (watch.isEnded) return watch;
+    this.#watches.set(watch.id, watch);
+    if (from === 0) this.#startAtPresent(watch, timeoutMs);
+    else this.#start(watch, from, this.#core.env.clock.monotonicMs() + timeoutMs);
+    return watch;
+  }
+
+  async close(): Promise<void> {
+    const closed = this.#connection?.close();
+    this.#connection = undefined;
+    this.#pause?.cancel();
+    this.#deadlines.stop();
+    const error = closedError();
+    for (const watch of this.#watches.values()) watch.stop(error);
+    await closed;
+  }
+
+  // ---- calls of the watches ----
+
+  order(order: WatchOrder): void {
+    this.#connection?.order(order);
+  }
+
+  ended(watch: OpenWatch): void {
+    this.#watches.delete(watch.id);
+    this.#starting.delete(watch);
+    this.#delayed.delete(watch);
+  }
+
+  // ---- calls of the connection ----
+
+  hasWatches(): boolean {
+    return this.#watches.size > 0;
+  }
+
+  notice(notice: Notice): void {
+    if (notice.type === "progress") return this.#watches.get(notice.id)?.takeProgress();
+    if (notice.type === "end") {
+      const { retryable, code, text, oldestRevision } = notice.failure;
+      if (retryable) return this.failed(`${this.#server}: ${text}`, false);
+      return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
+    }
+    for (const id of notice.ids) {
+      const watch = this.#watches.get(id);
+      if (watch === undefined) continue;
+      this.#starting.delete(watch);
+      watch.takePage(notice.page);
+    }
+  }
+
+  works(): void {
+    this.#failed.clear();
+    this.#lastFailure = undefined;
+    for (const watch of this.#delayed) this.#tellDelay(watch, undefined);
+    this.#delayed.clear();
+  }
+
+  failed(reason: string, isForeign: boolean): void {
+    void this.#connection?.close();
+    this.#connection = undefined;
+    this.#failed.set(this.#server, isForeign);
+    this.#lastFailure = reason;
+    const isRoundOver = this.#untried() === undefined;
+    const isGone = isRoundOver && [...this.#failed.values()].every(Boolean);
+    for (const watch of this.#watches.values()) {
+      if (isGone) watch.finish(new KVError("not-done", "Unreachable", `Cannot watch: ${reason}`));
+      else if (watch.from > 0 && !this.#starting.has(watch) && !this.#delayed.has(watch)) {
+        this.#delayed.add(watch);
+        this.#tellDelay(watch, reason);
+      }
+    }
+    if (isRoundOver) this.#failed.clear();
+    this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
+  }
+
+  /** Calls the program later, because it may throw or close the client. */
+  #tellDelay(watch: OpenWatch, reason: string | undefined): void {
+    const { onDelay } = watch.options;
+    if (onDelay !== undefined) this.#core.env.clock.soon(() => watch.isEnded || onDelay(reason));
+  }
+
+  // ---- the start ----
+
+  /** The watches of one turn of the event loop share one question to the leader. */
+  #startAtPresent(watch: OpenWatch, timeoutMs: number): void {
+    const watches = this.#unplaced.get(timeoutMs) ?? [];
+    if (watches.push(watch) > 1) return;
+    this.#unplaced.set(timeoutMs, watches);
+    this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
+  }
+
+  async #askForPresent(watches: readonly OpenWatch[], timeoutMs: number): Promise<void> {
+    const { env, calls } = this.#core;
+    this.#unplaced.delete(timeoutMs);
+    const deadlineMs = env.clock.monotonicMs() + timeoutMs;
+    try {
+      const { payload: revision } = await calls.call(presentRevision, timeoutMs);
+      for (const watch of watches) if (!watch.isEnded) this.#start(watch, revision + 1, deadlineMs);
+    } catch (error) {
+      for (const watch of watches) watch.finish(error);
+    }
+  }
+
+  #start(watch: OpenWatch, from: number, deadlineMs: number): void {
+    watch.from = from;
+    this.#starting.set(watch, deadlineMs);
+    this.#deadlines.watch(deadlineMs);
+    if (this.#connection !== undefined) watch.reopen();
+    else if (this.#pause === undefined) this.#connect();
+  }
+
+  #expire(): void {
+    const nowMs = this.#core.env.clock.monotonicMs();
+    const text = `Cannot watch: ${this.#lastFailure ?? `${this.#server} did not answer in time`}`;
+    for (const [watch, deadlineMs] of this.#starting) {
+      if (deadlineMs <= nowMs) watch.finish(new KVError("not-done", "Deadline", text));
+      else this.#deadlines.watch(deadlineMs);
+    }
+  }
+
+  #connect(): void {
+    this.#pause = undefined;
+    if (!this.hasWatches()) return;
+    const address = this.#untried() ?? this.#core.search.current.address;
+    this.#server = formatAddress(address);
+    this.#connection = new WatchConnection(this.#core, address, this);
+    for (const watch of this.#watches.values()) watch.reopen();
+  }
+
+  /** Returns a server that has not failed in this round. The leader comes first, because it has the events first. */
+  #untried(): Address | undefined {
+    const { current, ends } = this.#core.search;
+    return [current, ...ends].find(({ address }) => !this.#failed.has(formatAddress(address)))?.address;
+  }
+}
+
+function closedError(): KVError {
+  return new KVError("not-done", "Closed", "Cannot watch: the client is closed");
+}

@@ -1,0 +1,55 @@
+import type { ScanOptions } from "../range-reads.ts";
+import type { Scan } from "../scan.ts";
+import type { ScannedRecord } from "../scanned-record.ts";
+import type { Watch } from "./open-watch.ts";
+import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
+import { type FollowOptions, selectionOf, type WatchOptions } from "./watch-options.ts";
+
+export interface FollowUpdate extends WatchUpdate {
+  /** True when the events are keys that existed at the start. Each is a put, with the revision of its last change. */
+  readonly isInitial: boolean;
+  /** False while more of the initial keys follow. If true, all updates so far add up to the state at `revision`. */
+  readonly isComplete: boolean;
+}
+
+interface Reader {
+  scan(options: ScanOptions): Scan<ScannedRecord>;
+  watch(options: WatchOptions): Watch;
+}
+
+/** An update with initial keys ends at this many keys or bytes, so that a large range is never in memory at once. */
+const initialKeysMax = 1000;
+const initialBytes = 1024 * 1024;
+
+/** Scans a range, and then watches it from the revision after the scan. Throws TypeError when an option is not valid. */
+export function follow(client: Reader, options: FollowOptions): AsyncGenerator<FollowUpdate, undefined> {
+  const { start, end } = selectionOf(options).range;
+  const { key: _key, prefix: _prefix, ...others } = options;
+  const checked = { ...others, start, ...(end && { end }) };
+  return updatesOf(client.scan(checked), (from) => client.watch({ ...checked, from }));
+}
+
+async function* updatesOf(
+  scan: Scan<ScannedRecord>,
+  watchFrom: (from: number) => Watch,
+): AsyncGenerator<FollowUpdate, undefined> {
+  let events: WatchEvent[] = [];
+  let bytes = 0;
+  for await (const record of scan) {
+    if (events.length === initialKeysMax || bytes >= initialBytes) {
+      yield { revision: scan.revision!, events, isInitial: true, isComplete: false };
+      [events, bytes] = [[], 0];
+    }
+    events.push(new WatchEvent("put", record.modified, record.key, record));
+    bytes += record.key.length + record.value.length;
+  }
+  const revision = scan.revision!;
+  const watch = watchFrom(revision + 1);
+  try {
+    await watch.started;
+    yield { revision, events, isInitial: true, isComplete: true };
+    for await (const update of watch) yield { ...update, isInitial: false, isComplete: true };
+  } finally {
+    watch.close();
+  }
+}

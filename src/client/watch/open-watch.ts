@@ -1,0 +1,193 @@
+import { newPromise } from "../../env/new-promise.ts";
+import type { EventPage, Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
+import { KVError } from "../kv-error.ts";
+import type { WatchEvent, WatchUpdate } from "./watch-event.ts";
+import type { WatchOptions } from "./watch-options.ts";
+
+/** The changes of some keys. A program reads them with one `for await` loop. Leaving the loop ends the watch. */
+export interface Watch extends AsyncIterable<WatchUpdate> {
+  /**
+   * Resolves when a server has accepted the watch. The watch delivers all changes after the resolved revision. Rejects when
+   * the watch ends before that. A program need not wait for this promise.
+   */
+  readonly started: Promise<number>;
+  /**
+   * Makes the loop get an update without events. The loop has got all events up to the revision of that update. Requests
+   * that follow each other closely may share one update.
+   */
+  requestProgress(): void;
+  /** Ends the watch. Its loop ends without an error, and gets no more updates. */
+  close(): void;
+  [Symbol.dispose](): void;
+}
+
+export interface WatchOwner {
+  /** Sends an order. Drops it when there is no connection, because each new connection opens the watches again. */
+  order(order: WatchOrder): void;
+  ended(watch: OpenWatch): void;
+}
+
+type Next = IteratorResult<WatchUpdate, undefined>;
+
+/**
+ * One watch in the client: its position, and the updates that the program has not read. These are at most one page, or one
+ * revision, because the client asks for the next page only when the program has taken all updates.
+ */
+export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
+  readonly id: number;
+  readonly options: WatchOptions;
+  readonly #owner: WatchOwner;
+  readonly #selection: Selection;
+  readonly #started = newPromise<number>();
+  /** The first revision that the program wants; 0 until the leader has told the present revision. */
+  from = 0;
+  /** All events up to this revision have arrived. */
+  #upTo = 0;
+  /** The first events of a revision whose rest has not arrived. */
+  #part: WatchEvent[] = [];
+  #updates: WatchUpdate[] = [];
+  #at = 0;
+  /** Whether the watch is open on the present connection, and whether its server waits for the order `resume`. */
+  #state: "unopened" | "open" | "paused" = "unopened";
+  #isProgressAsked = false;
+  /** The calls of `next` that wait for an update. */
+  readonly #readers: ((next: Promise<Next> | Next) => void)[] = [];
+  #end: { error: unknown } | undefined;
+  readonly #abort = () => this.stop(new KVError("not-done", "Aborted", "Cannot watch: the call was aborted"));
+
+  constructor(owner: WatchOwner, id: number, selection: Selection, options: WatchOptions) {
+    this.#owner = owner;
+    this.id = id;
+    this.#selection = selection;
+    this.options = options;
+    // The loop gets the same error.
+    this.started.catch(() => {});
+    if (options.signal?.aborted) this.#abort();
+    else options.signal?.addEventListener("abort", this.#abort);
+  }
+
+  get started(): Promise<number> {
+    return this.#started.promise;
+  }
+
+  get isEnded(): boolean {
+    return this.#end !== undefined;
+  }
+
+  requestProgress(): void {
+    if (!this.#isProgressAsked && this.#state !== "unopened")
+      this.#owner.order({ type: "progress", id: this.id });
+    this.#isProgressAsked = true;
+  }
+
+  close(): void {
+    this.stop(undefined);
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  next(): Promise<Next> {
+    if (this.#at < this.#updates.length) return Promise.resolve(this.#take());
+    if (this.#end === undefined) return new Promise((resolve) => this.#readers.push(resolve));
+    const { error } = this.#end;
+    return error === undefined ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error);
+  }
+
+  async return(): Promise<Next> {
+    this.close();
+    return { done: true, value: undefined };
+  }
+
+  // ---- calls of the owner ----
+
+  /** Opens the watch on a new connection, at the first revision that has not arrived completely. */
+  reopen(): void {
+    this.#state = "unopened";
+    this.#part = [];
+    this.#askForMore();
+  }
+
+  takePage({ events, upTo }: EventPage<WatchEvent>): void {
+    this.#started.resolve(this.from - 1);
+    for (const event of events) {
+      if (this.#part.length > 0 && event.revision !== this.#part[0]!.revision) this.#completePart();
+      this.#part.push(event);
+    }
+    if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
+    // A server that is behind the last one may tell an older revision.
+    const isFurther = upTo > Math.max(this.#upTo, this.from - 1);
+    this.#upTo = Math.max(this.#upTo, upTo);
+    if (events.length > 0) this.#state = "paused";
+    else if (isFurther && this.options.progress === true) this.#addProgress();
+    this.#deliver();
+  }
+
+  takeProgress(): void {
+    this.#isProgressAsked = false;
+    this.#addProgress();
+    this.#deliver();
+  }
+
+  /** Ends the watch. The loop gets the updates that have arrived, and then the error if there is one. */
+  finish(error: unknown): void {
+    if (this.#end !== undefined) return;
+    this.#end = { error };
+    this.#part = [];
+    this.options.signal?.removeEventListener("abort", this.#abort);
+    if (this.#upTo === 0)
+      this.#started.reject(error ?? new KVError("not-done", "Closed", "Cannot watch: the watch is closed"));
+    if (this.#state !== "unopened") this.#owner.order({ type: "close", id: this.id });
+    this.#owner.ended(this);
+    for (const reader of this.#readers.splice(0)) reader(this.next());
+  }
+
+  /** Does the same as `finish`, but drops the updates that have arrived. */
+  stop(error: unknown): void {
+    this.#updates = [];
+    this.#at = 0;
+    this.finish(error);
+  }
+
+  #completePart(): void {
+    this.#updates.push({ revision: this.#part[0]!.revision, events: this.#part });
+    this.#part = [];
+  }
+
+  /** The new report replaces an unread one. So reports do not pile up while the program does not read. */
+  #addProgress(): void {
+    if (this.#updates.at(-1)?.events.length === 0) this.#updates.pop();
+    this.#updates.push({ revision: this.#upTo, events: [] });
+  }
+
+  #deliver(): void {
+    while (this.#readers.length > 0 && this.#updates.length > 0) this.#readers.shift()!(this.#take());
+    this.#askForMore();
+  }
+
+  #take(): Next {
+    const value = this.#updates[this.#at++]!;
+    if (this.#at === this.#updates.length) {
+      this.#updates = [];
+      this.#at = 0;
+      this.#askForMore();
+    }
+    return { done: false, value };
+  }
+
+  #askForMore(): void {
+    const { id } = this;
+    const state = this.#state;
+    if (state === "open" || this.#updates.length > 0 || this.from === 0 || this.isEnded) return;
+    this.#state = "open";
+    if (state === "paused") return this.#owner.order({ type: "resume", id });
+    const from = Math.max(this.from, this.#upTo + 1);
+    this.#owner.order({ type: "open", id, from, selection: this.#selection });
+    if (this.#isProgressAsked) this.#owner.order({ type: "progress", id });
+  }
+}

@@ -1,0 +1,176 @@
+import type { Clock, Timer } from "../../env/clock.ts";
+import {
+  type EventPage,
+  encodeOrder,
+  noticeType,
+  ordersMax,
+  type WatchOrder,
+} from "../../kv/history/watch-messages.ts";
+import { type Address, formatAddress } from "../../lib/address.ts";
+import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import type { ClientEnd } from "../../rpc/client-end.ts";
+import { method } from "../../rpc/method.ts";
+import type { CallResult } from "../../rpc/pending-calls.ts";
+import { encodeRequestHead } from "../../rpc/request.ts";
+import { type Failure, replyOf } from "../call-reply.ts";
+import type { ClientCore } from "../client-core.ts";
+import { readEventPage, type WatchEvent } from "./watch-event.ts";
+
+/** While the client has watches, it asks its server this often (ms) for the age of the server's state. */
+const checkEveryMs = 500;
+/**
+ * The client leaves a server after this many checks in a row have found a problem. Checks are counted instead of the time,
+ * because a program that was paused has not heard its server.
+ */
+const badChecksMax = 3;
+/** A server whose state is older than this (ms) has lost the leader, or is far behind. */
+const ageMsMax = 1_000;
+/** The time limit of a request, in ms. It is long, because the answer may wait behind a large value on a slow network. */
+const requestMs = 120_000;
+/** While this many requests are in flight, further orders wait, and then share a request. */
+const requestsMax = 4;
+/** A request gets no more orders when it has this many bytes. */
+const requestBytes = 64 * 1024;
+
+export type Notice =
+  | { readonly type: "page"; readonly ids: readonly number[]; readonly page: EventPage<WatchEvent> }
+  | { readonly type: "progress"; readonly id: number }
+  | { readonly type: "end"; readonly id: number; readonly failure: Failure };
+
+export interface WatchConnectionOwner {
+  hasWatches(): boolean;
+  notice(notice: Notice): void;
+  /** Called at each check that finds a server in contact with the leader. */
+  works(): void;
+  /** The connection is of no more use, and the owner must close it. `isForeign`: the server belongs to another cluster. */
+  failed(reason: string, isForeign: boolean): void;
+}
+
+/** One connection to one server, for all watches of a client. It is not repaired: after a failure, a new one replaces it. */
+export class WatchConnection {
+  readonly #core: ClientCore;
+  readonly #clock: Clock;
+  readonly #end: ClientEnd;
+  readonly #name: string;
+  /** Undefined when the connection is closed. */
+  #owner: WatchConnectionOwner | undefined;
+  readonly #orders: WatchOrder[] = [];
+  /** The numbers of requests, answers and notices so far. */
+  #requestCount = 0;
+  #answerCount = 0;
+  #noticeCount = 0;
+  #isSendScheduled = false;
+  #timer: Timer | undefined;
+  #badChecks = 0;
+  /** Whether the last answer has told that the state of the server is new. */
+  #isFresh = false;
+
+  constructor(core: ClientCore, address: Address, owner: WatchConnectionOwner) {
+    this.#core = core;
+    this.#clock = core.env.clock;
+    this.#owner = owner;
+    this.#name = formatAddress(address);
+    this.#end = core.endOf(address, {
+      onFrame: (frame) => {
+        if (frame.method === method.watchNotice) this.#noticed(frame.reader());
+      },
+      onLost: (text) => this.#owner?.failed(text, false),
+      onDialFailed: ({ text, reply }) => this.#owner?.failed(text, reply?.code === "cluster"),
+    });
+  }
+
+  /** Sends an order at the end of this turn of the event loop. */
+  order(order: WatchOrder): void {
+    this.#orders.push(order);
+    this.#timer ??= this.#clock.after(checkEveryMs, this.#check);
+    if (this.#isSendScheduled) return;
+    this.#isSendScheduled = true;
+    this.#clock.soon(() => {
+      this.#isSendScheduled = false;
+      this.#sendOrders();
+    });
+  }
+
+  close(): Promise<void> {
+    this.#owner = undefined;
+    this.#timer?.cancel();
+    return this.#end.close();
+  }
+
+  #sendOrders(): void {
+    while (
+      this.#owner !== undefined &&
+      this.#orders.length > 0 &&
+      this.#requestCount - this.#answerCount < requestsMax
+    )
+      this.#request();
+  }
+
+  #request(): void {
+    const writer = new ByteWriter();
+    encodeRequestHead(writer, requestMs);
+    const most = Math.min(this.#orders.length, ordersMax);
+    let count = 0;
+    while (count < most && writer.length < requestBytes) encodeOrder(writer, this.#orders[count++]!);
+    this.#orders.splice(0, count);
+    const number = ++this.#requestCount;
+    void this.#end
+      .call(method.watch, (body) => body.raw(writer.view()), requestMs)
+      .then((result) => this.#answered(number, result));
+  }
+
+  #noticed(message: ByteReader): void {
+    if (message.varint() !== ++this.#noticeCount) this.#missed();
+    else this.#owner?.notice(readNotice(message));
+  }
+
+  #missed(): void {
+    this.#owner?.failed(`A message to or from ${this.#name} is missing or out of order`, false);
+  }
+
+  #answered(number: number, result: CallResult): void {
+    if (this.#owner === undefined) return;
+    this.#core.search.heard(this.#end);
+    const reply = replyOf(result, {
+      read: (payload) => ({ requests: payload.varint(), notices: payload.varint() }),
+    });
+    if (reply.kind === "failure") {
+      const tooOld = `${this.#name} is older than version 0.4.0; upgrade the servers`;
+      return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text, false);
+    }
+    if (reply.status !== "OK" || number !== ++this.#answerCount) return this.#missed();
+    if (reply.payload.requests !== number || reply.payload.notices > this.#noticeCount) return this.#missed();
+    this.#isFresh = typeof reply.ageMs === "number" && reply.ageMs <= ageMsMax;
+    this.#sendOrders();
+  }
+
+  readonly #check = (): void => {
+    this.#timer = undefined;
+    if (!this.#owner?.hasWatches()) return;
+    const { isReady } = this.#end;
+    this.#badChecks = isReady && this.#isFresh ? 0 : this.#badChecks + 1;
+    if (this.#badChecks === badChecksMax) {
+      const problem = isReady ? "has no leader, or is far behind the leader" : "does not answer";
+      return this.#owner.failed(`${this.#name} ${problem}`, false);
+    }
+    this.#timer = this.#clock.after(checkEveryMs, this.#check);
+    this.#request();
+    if (this.#badChecks === 0) this.#owner.works();
+  };
+}
+
+/** Throws DecodeError. */
+export function readNotice(reader: ByteReader): Notice {
+  const type = reader.u8();
+  if (type === noticeType.page) {
+    const ids: number[] = [];
+    for (let count = reader.varint(); count > 0; count--) ids.push(reader.varint());
+    return { type: "page", ids, page: readEventPage(reader) };
+  }
+  if (type === noticeType.progress) return { type: "progress", id: reader.varint() };
+  if (type !== noticeType.end) throw new DecodeError(`a notice has the unknown type ${type}`);
+  const id = reader.varint();
+  const failure = replyOf({ ok: true, body: reader.rest() }, { read: () => undefined });
+  if (failure.kind !== "failure") throw new DecodeError("a watch ends without a reason");
+  return { type: "end", id, failure };
+}

@@ -1,0 +1,74 @@
+import type { EventKind } from "../../kv/history/event-row.ts";
+import { decodeEventPage, type EventPage } from "../../kv/history/watch-messages.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import { keptValue } from "../kept-value.ts";
+import { ScannedRecord } from "../scanned-record.ts";
+
+/** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
+export class WatchEvent {
+  /** `expired`: the key was deleted because its time was over. */
+  readonly type: EventKind;
+  /** The revision of the change. */
+  readonly revision: number;
+  readonly key: Bytes;
+  /** The key with its new value. Undefined when the key was deleted. */
+  readonly record: ScannedRecord | undefined;
+  /** The key before the change. Undefined when the key did not exist, or without the option `previous`. */
+  readonly previous: ScannedRecord | undefined;
+
+  constructor(
+    type: EventKind,
+    revision: number,
+    key: Bytes,
+    record?: ScannedRecord,
+    previous?: ScannedRecord,
+  ) {
+    this.type = type;
+    this.revision = revision;
+    this.key = key;
+    this.record = record;
+    this.previous = previous;
+  }
+
+  /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
+  get keyText(): string {
+    return fromUtf8(this.key);
+  }
+}
+
+/** All watched changes of one revision. A watch has delivered all earlier changes before. */
+export interface WatchUpdate {
+  readonly revision: number;
+  /** At most one event for each key. Empty only in a report of progress. */
+  readonly events: readonly WatchEvent[];
+}
+
+/** Reads a page of events that the program may keep. Throws DecodeError. */
+export function readEventPage(payload: ByteReader): EventPage<WatchEvent> {
+  const { upTo, events } = decodeEventPage(payload);
+  const kept = (key: Bytes, record: KeyRecord | undefined) =>
+    record &&
+    new ScannedRecord(
+      key,
+      keptValue(record.value, payload.source),
+      record.created,
+      record.modified,
+      record.count,
+      record,
+    );
+  return {
+    upTo,
+    events: events.map((event) => {
+      const key = copyBytes(event.key);
+      return new WatchEvent(
+        event.kind,
+        event.revision,
+        key,
+        kept(key, event.record),
+        kept(key, event.previous),
+      );
+    }),
+  };
+}

@@ -1,0 +1,143 @@
+/**
+ * What a client and a server tell each other about watches. The client sends orders in requests of the method Watch. The
+ * server sends notices in messages of the method WatchNotice. The client chooses the id of a watch. The id is valid on one
+ * connection.
+ *
+ *     request   := head (rpc/request.ts), order*
+ *     answer    := requests varint, notices varint         the head of the answer has the age of the server's state
+ *     order     := 0 (open), id varint, from varint, selection
+ *                | 1 (resume), id varint                   the server may send the next page with events
+ *                | 2 (progress), id varint                 asks for the notice `progress`
+ *                | 3 (close), id varint
+ *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records), range (key-range.ts)
+ *
+ *     message   := number varint, notice
+ *     notice    := 0 (page), count varint, id varint * count, upTo varint, event*
+ *                | 1 (progress), id varint                 the pages before this notice answer the order `progress`
+ *                | 2 (end), id varint, status u8, refusal (rpc/reply.ts)
+ *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
+ *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
+ *
+ * With a page, the watch has got all its events up to the revision `upTo`. Events above `upTo` are the first part of one
+ * large revision. Watches that get the same page share one notice. The first page of a watch has no events.
+ *
+ * The messages of a connection are numbered from 1. An answer tells how many requests the server has got on the connection,
+ * and how many notices it has sent. A client that finds other numbers resumes its watches on a new connection.
+ *
+ * Example, watch 1 opens for all changes of keys that begin with "a", from revision 5 on. Revision 7 deletes "ab".
+ *
+ *     order   00 01 05 07 01 61 01 01 62
+ *     notice  00 01 01 07 01 07 02 61 62
+ */
+import type { Bytes } from "../../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
+import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from "../key-record.ts";
+import { type EventKind, eventKinds } from "./event-row.ts";
+
+/** The events that a watch wants. */
+export interface Selection {
+  readonly range: KeyRange;
+  readonly kinds: readonly EventKind[];
+  /** Whether each event comes with the record that its key had before. */
+  readonly withPrevious: boolean;
+}
+
+export type WatchOrder =
+  | { readonly type: "open"; readonly id: number; readonly from: number; readonly selection: Selection }
+  | { readonly type: "resume" | "progress" | "close"; readonly id: number };
+
+/** A change of a key, with the records after and before it. */
+export interface PageEvent {
+  readonly kind: EventKind;
+  readonly revision: number;
+  readonly key: Bytes;
+  readonly record: KeyRecord | undefined;
+  readonly previous: KeyRecord | undefined;
+}
+
+export interface EventPage<Event = PageEvent> {
+  readonly events: readonly Event[];
+  /** The watch has all events up to this revision now. Later events in this page are the first part of one revision. */
+  readonly upTo: number;
+}
+
+export const noticeType = { page: 0, progress: 1, end: 2 } as const;
+/** The maximum number of orders in one request. A server carries them out at once, in about a millisecond. */
+export const ordersMax = 512;
+/** The maximum number of watches of one connection. So a program that forgets to close watches leaves room for others. */
+export const clientWatchesMax = 20_000;
+
+/** Returns the reason for the refusal of one more watch. */
+export function tooManyWatchesText(owner: "client" | "server", most: number): string {
+  return `The ${owner} has ${most} watches, and may not have more; close some, or watch a prefix instead of many keys`;
+}
+
+const orderTypes = ["open", "resume", "progress", "close"] as const;
+const previousFlag = 8;
+
+export function encodeOrder(writer: ByteWriter, order: WatchOrder): void {
+  writer.u8(orderTypes.indexOf(order.type));
+  writer.varint(order.id);
+  if (order.type !== "open") return;
+  const { range, kinds, withPrevious } = order.selection;
+  writer.varint(order.from);
+  writer.u8(
+    kinds.reduce((flags, kind) => flags | (1 << eventKinds.indexOf(kind)), withPrevious ? previousFlag : 0),
+  );
+  encodeRange(writer, range);
+}
+
+/** Reads orders up to the end. Their keys are parts of the encoded bytes, not copies. Throws DecodeError. */
+export function decodeOrders(reader: ByteReader): WatchOrder[] {
+  const orders: WatchOrder[] = [];
+  while (reader.remaining > 0) {
+    if (orders.length === ordersMax)
+      throw new DecodeError(`it has more than ${ordersMax} orders for watches`);
+    const number = reader.u8();
+    const type = orderTypes[number];
+    if (type === undefined) throw new DecodeError(`an order for a watch has the unknown type ${number}`);
+    const id = reader.varint();
+    if (type === "open") orders.push({ type, id, from: reader.varint(), selection: decodeSelection(reader) });
+    else orders.push({ type, id });
+  }
+  return orders;
+}
+
+function decodeSelection(reader: ByteReader): Selection {
+  const flags = reader.u8();
+  if (flags >= 2 * previousFlag) throw new DecodeError(`a watch has the unknown flags ${flags}`);
+  const kinds = eventKinds.filter((_, bit) => (flags & (1 << bit)) !== 0);
+  return { kinds, withPrevious: flags >= previousFlag, range: decodeRange(reader) };
+}
+
+/** Writes the part of the notice `page` after the ids. */
+export function encodeEventPage(writer: ByteWriter, { upTo, events }: EventPage): void {
+  writer.varint(upTo);
+  for (const { kind, revision, key, record, previous } of events) {
+    writer.u8(eventKinds.indexOf(kind) | (previous === undefined ? 0 : previousFlag));
+    writer.varint(revision);
+    writer.bytes(key);
+    if (record !== undefined) encodeKeyRecord(writer, record);
+    if (previous !== undefined) encodeKeyRecord(writer, previous);
+  }
+}
+
+/** Reads a page up to the end. Keys and values are parts of the encoded bytes, not copies. Throws DecodeError. */
+export function decodeEventPage(reader: ByteReader): EventPage {
+  const upTo = reader.varint();
+  const events: PageEvent[] = [];
+  while (reader.remaining > 0) {
+    const number = reader.u8();
+    const kind = eventKinds[number & ~previousFlag];
+    if (kind === undefined) throw new DecodeError(`an event has the unknown kind ${number}`);
+    const revision = reader.varint();
+    if (revision < (events.at(-1)?.revision ?? 0) || revision > upTo + 1)
+      throw new DecodeError(`an event of revision ${revision} is out of order`);
+    const key = reader.bytes();
+    const record = kind === "put" ? decodeKeyRecord(reader) : undefined;
+    const previous = number >= previousFlag ? decodeKeyRecord(reader) : undefined;
+    events.push({ kind, revision, key, record, previous });
+  }
+  return { upTo, events };
+}

@@ -1,0 +1,140 @@
+import type { Clock } from "../../env/clock.ts";
+import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-messages.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import type { StateMachine } from "../../kv/state-machine.ts";
+import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
+import { placeOf, type RecentEvents } from "./recent-events.ts";
+import { eventPageBytes, pageEventBytes, preserveMs, recentBytesMax, watchTurnMs } from "./watch-limits.ts";
+import type { KeptEvent, Position, Watcher } from "./watcher.ts";
+
+/** A page, and the position of its watcher after it. */
+export interface Step extends Position {
+  readonly page: EventPage;
+}
+
+/** While a page is made, the clock is read after this many events. */
+const eventsPerLook = 32;
+
+/** Makes the pages of watchers. Watchers with the same selection and position get the same page within one turn. */
+export class EventPages {
+  readonly #clock: Clock;
+  readonly #machine: StateMachine;
+  readonly #recent: RecentEvents;
+  /** The pages of this turn of the event loop, by the first event that was looked at. */
+  readonly #made = new Map<KeptEvent, { readonly selection: Selection; readonly step: Step }>();
+  #empty: EventPage = { events: [], upTo: 0 };
+
+  constructor(clock: Clock, machine: StateMachine, recent: RecentEvents) {
+    this.#clock = clock;
+    this.#machine = machine;
+    this.#recent = recent;
+  }
+
+  turnEnds(): void {
+    this.#made.clear();
+  }
+
+  /** Returns a page without events. */
+  empty(upTo: number): EventPage {
+    if (this.#empty.upTo !== upTo) this.#empty = { events: [], upTo };
+    return this.#empty;
+  }
+
+  /**
+   * Returns the next page of a watcher. `events` has all events of its bucket from its position to the revision `upTo`.
+   * Returns undefined when a compaction has removed a value. Throws a KvraftError when the store cannot be read.
+   */
+  next(watcher: Watcher, events: readonly KeptEvent[], upTo: number): Step | undefined {
+    const { selection, revision, passed } = watcher;
+    const start = placeOf(events, revision) + passed;
+    const first = events[start];
+    if (first === undefined)
+      return { page: this.empty(upTo), revision: Math.max(revision, upTo + 1), passed: 0 };
+    const made = this.#made.get(first);
+    if (made !== undefined && isSame(made.selection, selection)) return made.step;
+    const step = this.#make(watcher, events, start, upTo);
+    if (step !== undefined) this.#made.set(first, { selection, step });
+    this.#recent.trim();
+    return step;
+  }
+
+  /**
+   * Reads the records of recent events before a compaction up to `revision` removes them. So a watcher that keeps up
+   * survives a compaction up to the present. Begins with the newest event, and stops when time or memory is used up.
+   */
+  preserve(revision: number): void {
+    const { events } = this.#recent;
+    const untilMs = this.#clock.monotonicMs() + preserveMs;
+    let bytes = 0;
+    for (let at = placeOf(events, revision + 1) - 1; at >= 0 && bytes < recentBytesMax / 2; at--) {
+      if (this.#withRecords(events[at]!, true, true) === undefined || this.#clock.monotonicMs() >= untilMs)
+        break;
+      bytes += events[at]!.bytes;
+    }
+    this.#recent.trim();
+  }
+
+  #make(
+    { selection, bucket }: Watcher,
+    events: readonly KeptEvent[],
+    start: number,
+    upTo: number,
+  ): Step | undefined {
+    const untilMs = this.#clock.monotonicMs() + watchTurnMs;
+    const chosen: PageEvent[] = [];
+    let at = start;
+    for (let bytes = 0; at < events.length && bytes < eventPageBytes; at++) {
+      if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
+      if (!isWanted(selection, events[at]!)) continue;
+      const event = this.#withRecords(events[at]!, selection.withPrevious, events === bucket.recent);
+      if (event === undefined) return undefined;
+      chosen.push(event);
+      bytes +=
+        pageEventBytes +
+        event.key.length +
+        (event.record?.value.length ?? 0) +
+        (event.previous?.value.length ?? 0);
+    }
+    const revision = events[at]?.revision ?? upTo + 1;
+    return { page: { events: chosen, upTo: revision - 1 }, revision, passed: at - placeOf(events, revision) };
+  }
+
+  /** Returns undefined when a record is compacted. A recent event keeps the records that are read. */
+  #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
+    const record = this.#read(event, "record", isRecent);
+    const previous = withPrevious ? this.#read(event, "previous", isRecent) : undefined;
+    if (record === "unread" || previous === "unread") return undefined;
+    return { kind: event.kind, revision: event.revision, key: event.key, record, previous };
+  }
+
+  #read(event: KeptEvent, field: "record" | "previous", isRecent: boolean): KeyRecord | undefined | "unread" {
+    const { key, revision } = event;
+    if (event[field] !== "unread" || revision <= this.#machine.compactRevision) return event[field];
+    const record = this.#machine.getRecordAt(key, field === "record" ? revision : revision - 1);
+    if (field === "record" && record?.modified !== revision)
+      throw new KvraftError(
+        "CORRUPTION",
+        `Cannot read the events: a value of revision ${revision} is missing; ${replaceNodeAdvice}`,
+      );
+    if (isRecent) this.#recent.keep(event, field, record);
+    return record;
+  }
+}
+
+function isWanted({ range: { start, end }, kinds }: Selection, { kind, key }: KeptEvent): boolean {
+  return (
+    kinds.includes(kind) && compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0)
+  );
+}
+
+function isSame(a: Selection, b: Selection): boolean {
+  return (
+    a.withPrevious === b.withPrevious &&
+    a.kinds.length === b.kinds.length &&
+    a.kinds.every((kind, at) => kind === b.kinds[at]) &&
+    equalBytes(a.range.start, b.range.start) &&
+    // No watch has an empty end, because its range would be empty.
+    equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
+  );
+}

@@ -1,0 +1,70 @@
+import type { EventKind } from "../../kv/history/event-row.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import { objectBytes, recentBytesMax } from "./watch-limits.ts";
+import type { Bucket, KeptEvent } from "./watcher.ts";
+
+/** Returns an event with a copy of the key, for this many buckets. */
+export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
+  const record = kind === "put" ? "unread" : undefined;
+  const bytes = objectBytes + key.length + 8 * bucketCount;
+  return { revision, kind, key: copyBytes(key), record, previous: "unread", bytes };
+}
+
+/** Returns the place of the first event with this revision or a later one. */
+export function placeOf(events: readonly KeptEvent[], revision: number): number {
+  let low = 0;
+  for (let high = events.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (events[middle]!.revision < revision) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Keeps the newest events of watched keys in memory, each one once for all watchers. */
+export class RecentEvents {
+  /** In the order of the revisions. */
+  readonly events: KeptEvent[] = [];
+  /** The buckets that have some of the events. */
+  readonly #buckets = new Set<Bucket>();
+  #bytes = 0;
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  add(event: KeptEvent, buckets: readonly Bucket[]): void {
+    this.events.push(event);
+    this.#bytes += event.bytes;
+    for (const bucket of buckets) if (bucket.recent.push(event) === 1) this.#buckets.add(bucket);
+    this.trim();
+  }
+
+  /** Keeps a record with one of the events, for the next watcher. The caller calls `trim` afterwards. */
+  keep(event: KeptEvent, field: "record" | "previous", record: KeyRecord | undefined): void {
+    // A value from the store may be a small part of a large block.
+    event[field] = record && { ...record, value: copyBytes(record.value) };
+    const bytes = record === undefined ? 0 : objectBytes + record.value.length;
+    event.bytes += bytes;
+    this.#bytes += bytes;
+  }
+
+  /** Drops the older half of the events when they take too much memory. */
+  trim(): void {
+    if (this.#bytes <= recentBytesMax) return;
+    let count = 0;
+    for (let bytes = this.#bytes; bytes > recentBytesMax / 2; count++) bytes -= this.events[count]!.bytes;
+    this.dropUpTo(this.events[count - 1]!.revision);
+  }
+
+  /** Drops the events up to this revision. A watcher that still needs them reads them from the store. */
+  dropUpTo(revision: number): void {
+    for (const { bytes } of this.events.splice(0, placeOf(this.events, revision + 1))) this.#bytes -= bytes;
+    for (const bucket of this.#buckets) {
+      const last = bucket.recent.splice(0, placeOf(bucket.recent, revision + 1)).at(-1);
+      if (last !== undefined) bucket.since = last.revision + 1;
+      if (bucket.recent.length === 0) this.#buckets.delete(bucket);
+    }
+  }
+}

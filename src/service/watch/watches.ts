@@ -1,0 +1,343 @@
+import type { Clock } from "../../env/clock.ts";
+import type { HistoryListener } from "../../kv/history/event-log.ts";
+import type { EventKind } from "../../kv/history/event-row.ts";
+import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
+import { historyLevel } from "../../kv/level.ts";
+import type { Status } from "../../kv/result-status.ts";
+import type { StateMachine } from "../../kv/state-machine.ts";
+import { type Bytes, compareBytes, copyBytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { LinkedList } from "../../lib/linked-list.ts";
+import type { Driver } from "../../replica/driver.ts";
+import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
+import type { RefusalFacts, Source } from "../caller.ts";
+import { BucketIndex } from "./bucket-index.ts";
+import { EventPages, type Step } from "./event-pages.ts";
+import { keptEvent, RecentEvents } from "./recent-events.ts";
+import { Stretch } from "./stretch.ts";
+import { sweepEveryMs, sweepsPerProgress, watcherBytes, watchesMax, watchTurnMs } from "./watch-limits.ts";
+import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
+
+export interface WatchesOptions {
+  readonly clock: Clock;
+  readonly machine: StateMachine;
+  readonly driver: Pick<Driver, "schedule">;
+  /** Gets the revisions that watchers still need, so that the leader does not compact them yet. */
+  readonly revisionsInUse: Pick<RevisionsInUse, "note">;
+  readonly limits: { readonly keyBytes: number };
+}
+
+interface SourceWatchers {
+  readonly all: Set<Watcher>;
+  /** The watchers that wait until the client has read its earlier pages. */
+  readonly blocked: LinkedList<Watcher>;
+}
+
+interface Ending extends RefusalFacts {
+  readonly status: Status;
+  readonly text: string;
+}
+
+/** An empty database has revision 1, so this is the revision of the first change. */
+const firstChange = 2;
+
+/**
+ * The watches of one node, which need not lead. This class does not depend on a network protocol. Each watcher gets the
+ * events of its selection in order and exactly once, until it is closed or ends with a reason.
+ *
+ *     idle --an event in its bucket--> ready --a page with events--> paused --resume--> ready --no more events--> idle
+ *     ready --its events are not in memory--> behind --a stretch is read--> catching up --a page--> paused
+ */
+export class Watches implements HistoryListener {
+  readonly #options: WatchesOptions;
+  readonly #sources = new Map<Source, SourceWatchers>();
+  readonly #index = new BucketIndex();
+  readonly #recent = new RecentEvents();
+  readonly #pages: EventPages;
+  readonly #ready = new LinkedList<Watcher>();
+  readonly #behind = new LinkedList<Watcher>();
+  readonly #catchingUp = new LinkedList<Watcher>();
+  #stretch: Stretch | undefined;
+  #count = 0;
+  /** The last look at all watchers, with the revisions of that moment. */
+  #sweep = { number: 0, atMs: 0, revision: 0 };
+  /** Whether the history was compacted since the last look at all watchers. */
+  #wasCompacted = false;
+
+  constructor(options: WatchesOptions) {
+    this.#options = options;
+    this.#pages = new EventPages(options.clock, options.machine, this.#recent);
+    options.machine.listen(this);
+  }
+
+  get count(): number {
+    return this.#count;
+  }
+
+  /** About how many bytes of memory the recent events take. */
+  get recentBytes(): number {
+    return this.#recent.bytes;
+  }
+
+  /**
+   * Opens a watch for the events from the revision `from` on. A revision that this node has not reached is allowed: the
+   * client may come from a node that is further. Calls the sink at once, with the first page or with a refusal. Returns
+   * undefined after a refusal.
+   */
+  open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
+    const { source } = sink;
+    const { revision } = this.#options.machine;
+    const first = Math.max(from, firstChange);
+    const refusal = this.#refusalOf(source, selection, first);
+    if (refusal !== undefined) {
+      sink.ended(refusal.status, refusal.text, refusal);
+      return undefined;
+    }
+    const { start, end } = selection.range;
+    const range = { start: copyBytes(start), end: end && copyBytes(end) };
+    const watcher = new Watcher(sink, { ...selection, range }, this.#index.join(range, revision + 1), first);
+    if (!this.#sources.has(source)) this.#sources.set(source, { all: new Set(), blocked: new LinkedList() });
+    this.#sources.get(source)!.all.add(watcher);
+    this.#count++;
+    source.hold(bytesOf(watcher));
+    watcher.toldUpTo = Math.min(first - 1, revision);
+    sink.page(this.#pages.empty(watcher.toldUpTo));
+    if (first <= revision) this.#options.revisionsInUse.note(first - 1);
+    this.#enqueue(watcher);
+    return watcher;
+  }
+
+  /** Allows the next page with events. */
+  resume(watcher: Watcher): void {
+    if (!watcher.isPaused) return;
+    watcher.isPaused = false;
+    this.#enqueue(watcher);
+  }
+
+  /** Sends the next page even if it has no events, and then calls `progress` of the sink. */
+  askProgress(watcher: Watcher): void {
+    watcher.isProgressAsked = true;
+    this.#sendProgress(watcher);
+  }
+
+  /** Ends a watch without a call of its sink. */
+  close(watcher: Watcher): void {
+    const { source } = watcher.sink;
+    const all = this.#sources.get(source)?.all;
+    if (all?.delete(watcher) !== true) return;
+    if (all.size === 0) this.#sources.delete(source);
+    this.#count--;
+    watcher.isPaused = false;
+    watcher.moveTo(undefined);
+    this.#index.leave(watcher.selection.range, watcher.bucket);
+    source.hold(-bytesOf(watcher));
+  }
+
+  /** Called when a client has read enough of its earlier pages. */
+  hasRoomAgain(source: Source): void {
+    const blocked = this.#sources.get(source)?.blocked;
+    while (blocked?.first !== undefined) this.#enqueue(blocked.first);
+  }
+
+  /** Closes the watches of a closed connection. */
+  left(source: Source): void {
+    for (const watcher of this.#sources.get(source)?.all ?? []) this.close(watcher);
+  }
+
+  /** Ends all watches, because the node stops. */
+  stop(): void {
+    this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
+  }
+
+  /** Sends pages until this turn of the event loop has no time left for them. The next turn sends the rest. */
+  turnEnds(): void {
+    if (!this.#hasWork) return;
+    const { clock, driver } = this.#options;
+    const readyUntilMs = clock.monotonicMs() + watchTurnMs;
+    while (this.#ready.first !== undefined && clock.monotonicMs() < readyUntilMs)
+      this.#serve(this.#ready.first);
+    const untilMs = clock.monotonicMs() + watchTurnMs;
+    while (clock.monotonicMs() < untilMs) {
+      if (this.#catchingUp.first !== undefined) this.#serve(this.#catchingUp.first);
+      else if (this.#behind.first !== undefined) this.#readStretch(this.#behind.first);
+      else break;
+    }
+    this.#pages.turnEnds();
+    if (this.#hasWork) driver.schedule();
+  }
+
+  /** Frees memory, tells idle watchers the revision, and keeps the history of the others. Called several times a second. */
+  sweep(): void {
+    const { clock, machine, revisionsInUse } = this.#options;
+    const { revision, compactRevision } = machine;
+    const atMs = clock.monotonicMs();
+    const isDue = atMs - this.#sweep.atMs >= sweepEveryMs;
+    if (!isDue && !this.#wasCompacted) return;
+    this.#wasCompacted = false;
+    if (isDue) {
+      this.#recent.dropUpTo(this.#sweep.revision);
+      this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
+      if (this.#catchingUp.first === undefined) this.#stretch = undefined;
+    }
+    const toldMin = isDue && this.#sweep.number % sweepsPerProgress === 0 ? revision : compactRevision;
+    let oldest = revision;
+    this.#each((watcher) => {
+      if (watcher.isIdle) {
+        if (watcher.toldUpTo < toldMin) this.#sendProgress(watcher);
+      } else if (watcher.revision > compactRevision) oldest = Math.min(oldest, watcher.revision - 1);
+    });
+    if (oldest < revision) revisionsInUse.note(oldest);
+  }
+
+  // ---- calls of the state machine ----
+
+  changed(revision: number, kind: EventKind, key: Bytes): void {
+    const buckets = this.#index.find(key);
+    if (buckets === undefined) return;
+    this.#recent.add(keptEvent(revision, kind, key, buckets.length), buckets);
+    for (const bucket of buckets) this.#wake(bucket, revision);
+  }
+
+  compacting(revision: number): void {
+    this.#wasCompacted = true;
+    try {
+      this.#pages.preserve(revision);
+    } catch (error) {
+      // The compaction must go on. A watcher that needs the missing record ends with ErrCompacted.
+      if (!(error instanceof KvraftError)) throw error;
+    }
+  }
+
+  replaced(oldRevision: number): void {
+    this.#recent.dropUpTo(oldRevision);
+    this.#each(({ bucket }) => {
+      bucket.since = this.#options.machine.revision + 1;
+      this.#wake(bucket, oldRevision + 1);
+    });
+  }
+
+  // ---- the queues ----
+
+  get #hasWork(): boolean {
+    return (this.#ready.first ?? this.#catchingUp.first ?? this.#behind.first) !== undefined;
+  }
+
+  /** Queues the idle watchers of a bucket. They have missed nothing before `revision`. */
+  #wake({ idle }: Bucket, revision: number): void {
+    for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
+      watcher.revision = Math.max(watcher.revision, revision);
+      watcher.moveTo(this.#ready);
+    }
+  }
+
+  #sendProgress(watcher: Watcher): void {
+    watcher.isPageDue = true;
+    if (!watcher.isIdle) return;
+    watcher.revision = Math.max(watcher.revision, this.#options.machine.revision + 1);
+    this.#enqueue(watcher);
+  }
+
+  #enqueue(watcher: Watcher): void {
+    if (watcher.revision >= watcher.bucket.since) watcher.moveTo(this.#ready);
+    else watcher.moveTo(this.#behind);
+    this.#options.driver.schedule();
+  }
+
+  /** Sends the next page of a watcher if that is possible, and moves the watcher to its next queue. */
+  #serve(watcher: Watcher): void {
+    const { bucket, sink } = watcher;
+    if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
+    const stretch = this.#stretch;
+    try {
+      if (watcher.revision >= bucket.since)
+        this.#send(watcher, this.#pages.next(watcher, bucket.recent, this.#options.machine.revision));
+      else if (stretch?.serves(watcher))
+        this.#send(watcher, this.#pages.next(watcher, stretch.eventsOf(bucket), stretch.upTo));
+      else watcher.moveTo(this.#behind);
+    } catch (error) {
+      this.#endUnreadable(watcher, error);
+    }
+  }
+
+  #send(watcher: Watcher, step: Step | undefined): void {
+    if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
+    const { page } = step;
+    // The client holds the first part of a revision back until a page says that the revision is complete.
+    const completes = watcher.passed > 0 && step.revision > watcher.revision;
+    watcher.revision = step.revision;
+    watcher.passed = step.passed;
+    watcher.isPaused = page.events.length > 0;
+    if (watcher.isPaused) watcher.moveTo(undefined);
+    else if (step.revision > this.#options.machine.revision) watcher.moveTo(watcher.bucket.idle);
+    else this.#enqueue(watcher);
+    if (!watcher.isPaused && !watcher.isPageDue && !completes) return;
+    watcher.toldUpTo = page.upTo;
+    watcher.sink.page(page);
+    if (watcher.isProgressAsked) watcher.sink.progress();
+    watcher.isPageDue = watcher.isProgressAsked = false;
+  }
+
+  /** Reads the next events of `first` from the store. All watchers that need these events begin to catch up. */
+  #readStretch(first: Watcher): void {
+    const { machine } = this.#options;
+    if (first.revision <= machine.compactRevision) return this.#end(first, this.#compacted(first.revision));
+    try {
+      if (!this.#stretch?.serves(first)) this.#stretch = new Stretch(machine, this.#index, first.revision);
+    } catch (error) {
+      return this.#endUnreadable(first, error);
+    }
+    for (const watcher of [...this.#behind])
+      if (this.#stretch.serves(watcher)) watcher.moveTo(this.#catchingUp);
+  }
+
+  #each(visit: (watcher: Watcher) => void): void {
+    for (const { all } of this.#sources.values()) for (const watcher of all) visit(watcher);
+  }
+
+  // ---- refusals and ends ----
+
+  #refusalOf(source: Source, { range: { start, end } }: Selection, from: number): Ending | undefined {
+    const { machine, limits } = this.#options;
+    if (machine.level < historyLevel) {
+      const text = `A watch needs level ${historyLevel}, and this node has level ${machine.level}; upgrade all servers`;
+      return { status: "ErrLevel", text };
+    }
+    if (end !== undefined && compareBytes(start, end) >= 0)
+      return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
+    // The range of a single key ends with a bound that is one byte longer.
+    const keyBytes = Math.max(start.length, (end?.length ?? 0) - 1);
+    if (keyBytes > limits.keyBytes)
+      return {
+        status: "ErrTooLarge",
+        text: `The watched key has ${keyBytes} bytes; at most ${limits.keyBytes} are allowed`,
+      };
+    if (this.#sources.get(source)?.all.size === clientWatchesMax)
+      return { status: "ErrBusy", text: tooManyWatchesText("client", clientWatchesMax) };
+    if (this.#count === watchesMax)
+      return { status: "ErrBusy", text: tooManyWatchesText("server", watchesMax) };
+    return from <= machine.compactRevision ? this.#compacted(from) : undefined;
+  }
+
+  #compacted(revision: number): Ending {
+    const oldestRevision = this.#options.machine.compactRevision + 1;
+    const text =
+      `The events of revision ${revision} are not kept any more; the oldest revision that can be watched is ` +
+      `${oldestRevision}. Read the keys again, and watch from there`;
+    return { status: "ErrCompacted", text, oldestRevision };
+  }
+
+  /** Ends a watch after an error of the store. The node continues, because a read changes nothing. Throws other errors. */
+  #endUnreadable(watcher: Watcher, error: unknown): void {
+    if (!(error instanceof KvraftError)) throw error;
+    this.#end(watcher, { status: "ErrLevelDB", text: error.message });
+  }
+
+  #end(watcher: Watcher, ending: Ending): void {
+    this.close(watcher);
+    watcher.sink.ended(ending.status, ending.text, ending);
+  }
+}
+
+function bytesOf({ selection: { range } }: Watcher): number {
+  return watcherBytes + range.start.length + (range.end?.length ?? 0);
+}
