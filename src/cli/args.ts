@@ -47,7 +47,10 @@ export function parseCommandLine<Command extends Syntax>(
   commands: readonly Command[],
   general = globalFlags,
 ): Parsed<Command> {
-  const { positionals, given } = tokenize(args, [...general, ...commands.flatMap(({ flags }) => flags)]);
+  const { positionals, given, beforeDashes } = tokenize(args, [
+    ...general,
+    ...commands.flatMap(({ flags }) => flags),
+  ]);
   const topic = positionals.length === 0 ? undefined : findTopic(positionals, commands);
   const command = topic === undefined || isGroup(topic) ? undefined : topic;
   const isHelp = given.some(({ name }) => name === "help");
@@ -60,11 +63,12 @@ export function parseCommandLine<Command extends Syntax>(
   const settings = settingsOf(values);
   if (values.has("version")) return { kind: "version", settings };
   if (command === undefined) return { kind: "nothing" };
+  const program = command.runsProgram && positionals.splice(Math.max(1, beforeDashes));
   const rest = positionals.slice(wordsOf(command, positionals));
   checkCount(command, rest);
   const ownNames = new Set(command.flags.map((flag) => flag.name));
   const flags = new Map([...values].filter(([flagName]) => ownNames.has(flagName)));
-  return { kind: "call", command, call: { settings, positionals: rest, flags } };
+  return { kind: "call", command, call: { settings, positionals: rest, flags, ...(program && { program }) } };
 }
 
 /**
@@ -164,12 +168,12 @@ interface GivenFlag {
  * even when that argument begins with "-". The command is not known yet, so a flag is looked up among the flags of all
  * commands. Therefore a flag must not be a switch (a flag without a value) in one command and take a value in another.
  *
- * An argument such as -5 is a number and no flag.
+ * An argument such as -5 is a number and no flag. `beforeDashes` is the number of positionals before `--`.
  */
 function tokenize(
   args: readonly string[],
   all: readonly Flag[],
-): { positionals: string[]; given: GivenFlag[] } {
+): { positionals: string[]; given: GivenFlag[]; beforeDashes: number } {
   const options = Object.fromEntries(
     all.map(({ name, short, value }) => [
       name,
@@ -189,7 +193,9 @@ function tokenize(
   const positionals: string[] = [];
   const given: GivenFlag[] = [];
   let numberAt = -1;
+  let beforeDashes = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
+    if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\d/.test(args[token.index]!)) {
       // `parseArgs` makes one token of each digit.
@@ -203,7 +209,7 @@ function tokenize(
         isInline: token.inlineValue ?? false,
       });
   }
-  return { positionals, given };
+  return { positionals, given, beforeDashes };
 }
 
 function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | undefined): void {
@@ -216,7 +222,7 @@ function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | u
     const hint =
       near !== undefined && given.raw.startsWith("--")
         ? `; did you mean --${near}?`
-        : `; write -- before a key or value that starts with -`;
+        : `; write -- before ${command?.runsProgram ? "the command" : "a key or value that starts with -"}`;
     throw usageError(`Unknown flag ${given.raw}${hint}`, command);
   }
   if (flag.value !== undefined && given.value === undefined)
@@ -253,7 +259,9 @@ function checkCount(command: Syntax, positionals: readonly string[]): void {
           : `${min} to ${max}`;
   const wanted = max === 0 ? "no arguments" : `${range} ${max === 1 ? "argument" : "arguments"}`;
   const found = positionals.map((text) => JSON.stringify(text)).join(" ");
-  const hint = command.takesBytes && count > max ? "; write quotes around a text with spaces" : "";
+  let hint = "";
+  if (count > max && command.takesBytes) hint = "; write quotes around a text with spaces";
+  if (count > max && command.runsProgram) hint = "; write -- before the command";
   throw usageError(`${command.name} takes ${wanted}, found ${count === 0 ? "none" : found}${hint}`, command);
 }
 

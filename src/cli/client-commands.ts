@@ -2,6 +2,7 @@ import type { Command } from "./context.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
+import { expireCommand, persistCommand } from "./kv/expire.ts";
 import { exportCommand } from "./kv/export.ts";
 import { getCommand } from "./kv/get.ts";
 import { historyCommand } from "./kv/history.ts";
@@ -9,7 +10,13 @@ import { importCommand } from "./kv/import.ts";
 import { incrementCommand } from "./kv/increment.ts";
 import { listCommand } from "./kv/list.ts";
 import { putCommand } from "./kv/put.ts";
+import { ttlCommand } from "./kv/ttl.ts";
 import { leaderTransferCommand } from "./leader/transfer.ts";
+import { leaseGrantCommand } from "./lease/grant.ts";
+import { leaseListCommand } from "./lease/list.ts";
+import { leaseRenewCommand } from "./lease/renew.ts";
+import { leaseRevokeCommand } from "./lease/revoke.ts";
+import { leaseShowCommand } from "./lease/show.ts";
 import { memberAddCommand } from "./member/add.ts";
 import { memberListCommand } from "./member/list.ts";
 import { memberPromoteCommand } from "./member/promote.ts";
@@ -33,6 +40,18 @@ export const keyCommands: readonly Command[] = [
   importCommand,
 ];
 
+/** The commands for keys that end by themselves. */
+export const lifetimeCommands: readonly Command[] = [
+  expireCommand,
+  persistCommand,
+  ttlCommand,
+  leaseGrantCommand,
+  leaseRenewCommand,
+  leaseRevokeCommand,
+  leaseListCommand,
+  leaseShowCommand,
+];
+
 /** The commands that show and change the cluster. */
 export const clusterCommands: readonly Command[] = [
   statusCommand,
@@ -45,4 +64,4 @@ export const clusterCommands: readonly Command[] = [
 ];
 
 /** All commands that only need a client. The prompt of `repl` and `dev` has them, too. */
-export const clientCommands: readonly Command[] = [...keyCommands, ...clusterCommands];
+export const clientCommands: readonly Command[] = [...keyCommands, ...lifetimeCommands, ...clusterCommands];

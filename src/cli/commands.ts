@@ -1,10 +1,12 @@
 import { parseCommandLine } from "./args.ts";
-import { clusterCommands, keyCommands } from "./client-commands.ts";
+import { clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
 import type { Command, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
 import { describeError, exitStatus, exitStatusOf } from "./exit-status.ts";
 import { type CommandGroup, generalHelp, helpOn, makeHelpCommand } from "./help.ts";
+import { electCommand } from "./lock/elect.ts";
+import { lockCommand } from "./lock/lock.ts";
 import { replCommand } from "./prompt/repl.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
@@ -16,6 +18,7 @@ import { printVersion, versionCommand } from "./version.ts";
 const groups: readonly CommandGroup[] = [
   { title: "Start", commands: [devCommand, serverCommand, replCommand] },
   { title: "Keys and values", commands: keyCommands },
+  { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: clusterCommands },
   {
     title: "Backup and repair",

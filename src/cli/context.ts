@@ -9,6 +9,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  * also use the process or the disk directly:
  *
  * - `server` and `dev` run servers.
+ * - `lock` and `elect` run another program.
  * - `doctor` and `snapshot` read and write files.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
@@ -77,6 +78,12 @@ export type Client = Pick<
   | "deleteRange"
   | "batch"
   | "transaction"
+  | "expire"
+  | "persist"
+  | "leases"
+  | "lock"
+  | "elect"
+  | "observe"
   | "compact"
   | "status"
   | "members"
@@ -156,6 +163,8 @@ export interface Syntax {
   readonly argumentsMax: number;
   /** Whether the arguments are keys and values, which may be any bytes. Otherwise the arguments must be text. */
   readonly takesBytes?: true;
+  /** Whether the arguments after `--` are another program and its arguments. They do not count as arguments here. */
+  readonly runsProgram?: true;
   readonly flags: readonly Flag[];
 }
 
@@ -175,6 +184,8 @@ export interface Command extends Syntax {
 export interface Call {
   readonly settings: Settings;
   readonly positionals: readonly string[];
+  /** Only for a command with `runsProgram`: the arguments after `--`. */
+  readonly program?: readonly string[];
   /**
    * The flags that the user gave, by their names. The flags that every command takes are in `settings` instead. A flag
    * without a value has the value `true`.

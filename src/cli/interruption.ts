@@ -14,3 +14,23 @@ export async function untilInterrupted<T>(context: Context, run: () => Promise<T
     release();
   }
 }
+
+/**
+ * Runs a task for which Ctrl-C is the usual end. Ctrl-C or a signal aborts `signal`, and the task must then stop. Resolves
+ * with true in that case, and with false when the task has ended by itself.
+ */
+export async function untilStopped(
+  context: Context,
+  run: (signal: AbortSignal) => Promise<void>,
+): Promise<boolean> {
+  const stop = new AbortController();
+  const release = context.onInterrupt(() => stop.abort());
+  try {
+    await run(stop.signal);
+  } catch (error) {
+    if (!stop.signal.aborted) throw error;
+  } finally {
+    release();
+  }
+  return stop.signal.aborted;
+}

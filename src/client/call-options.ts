@@ -1,3 +1,5 @@
+import type { GivenBytes } from "./given-bytes.ts";
+import type { GivenLifetime } from "./given-lifetime.ts";
 import { checkTimeout } from "./given-options.ts";
 import { KVError } from "./kv-error.ts";
 
@@ -11,6 +13,24 @@ export interface CallOptions {
    */
   readonly signal?: AbortSignal;
 }
+
+/** A Lock. Another process can name it by these two fields, which `kvraft lock` passes to its command. */
+export interface HeldLock {
+  readonly key: GivenBytes;
+  readonly fence: number;
+}
+
+/** Options of a call that changes keys. */
+export interface WriteOptions extends CallOptions {
+  /**
+   * The servers apply the write only while this lock is held. Otherwise nothing is changed, and the call rejects with
+   * the code `LockLost`.
+   */
+  readonly whileHeld?: HeldLock | undefined;
+}
+
+/** Options of a call that sets the value of a key. */
+export interface PutOptions extends WriteOptions, GivenLifetime {}
 
 /** Returns the time limit of a call, in ms. Throws TypeError when `timeoutMs` is not a number above 0. */
 export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number {

@@ -5,7 +5,7 @@ import type { Transaction } from "../kv/transaction/transaction.ts";
 import type { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { type Method, method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
-import type { CallOptions } from "./call-options.ts";
+import type { WriteOptions } from "./call-options.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 
 /** What a write changes. The client sends it to the servers inside a command (kv/command.ts). */
@@ -27,7 +27,7 @@ export type SendChange = <Result>(
   name: string,
   change: Change,
   read: (payload: ByteReader, head: AnswerHead) => Result,
-  options: CallOptions,
+  options: WriteOptions,
 ) => Promise<Result>;
 
 /** Returns a transaction as a change for the write queue. Throws TypeError when it has too many parts. */

@@ -1,4 +1,5 @@
 /** The parts that all calls of one client share: its connections, its search for the leader, and its queues. */
+
 import { nanoid } from "nanoid";
 import { defaultTimeoutMs } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
@@ -17,6 +18,7 @@ import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader-calls.ts";
 import { LeaderSearch } from "./leader-search.ts";
+import { withLockCondition } from "./lock/while-held.ts";
 import { ReadWindow } from "./read-window.ts";
 import { WriteQueue } from "./write-queue.ts";
 
@@ -31,7 +33,9 @@ export class ClientCore {
   /** Returns a text that no other call of any client returns. */
   readonly newName: () => string;
   /** Sends a change that was checked already. */
-  readonly send: SendChange = (name, change, read, options) => this.write(name, () => change, read, options);
+  readonly send: SendChange = withLockCondition((name, change, read, options) =>
+    this.write(name, () => change, read, options),
+  );
   readonly #writes: WriteQueue;
   #isClosed = false;
 

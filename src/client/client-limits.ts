@@ -76,3 +76,8 @@ export const keysPerSliceMax = 5000;
  * pauses, a program could miss its time limit while the others succeed.
  */
 export const conflictPauseMsMax = 100;
+/**
+ * The time to live of a lock, in ms, when the program names none. The holder outlasts several elections in this time,
+ * and other programs do not wait long for a holder that has died.
+ */
+export const defaultLockTtlMs = 10_000;

@@ -3,16 +3,17 @@ import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
-import type { CallOptions } from "./call-options.ts";
+import type { PutOptions, WriteOptions } from "./call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "./given-bytes.ts";
+import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "./given-lifetime.ts";
 import { checkI64, checkWhole } from "./given-numbers.ts";
 import { shown } from "./given-options.ts";
 import { keyOf } from "./given-range.ts";
 
 /** A change of one key, as a part of a batch. */
 export type BatchChange =
-  | { readonly type: "put"; readonly key: GivenBytes; readonly value: GivenBytes }
+  | ({ readonly type: "put"; readonly key: GivenBytes; readonly value: GivenBytes } & GivenLifetime)
   | { readonly type: "delete"; readonly key: GivenBytes };
 
 /**
@@ -26,7 +27,36 @@ export class CompoundWrites {
     this.#send = send;
   }
 
-  async putIfAbsent(key: GivenBytes, value: GivenBytes, options: CallOptions): Promise<boolean> {
+  /** A put with options that the short command has no room for. */
+  async put(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<number> {
+    const put = putOf(keyOf(key), valueBytes(value), lifetimeOf(options));
+    return this.#send("put", changeOf(transactionOf([], [put])), readRevision, options);
+  }
+
+  async delete(key: GivenBytes, options: WriteOptions): Promise<boolean> {
+    return this.#ifExists("delete", keyOf(key), deleteOf, options);
+  }
+
+  async expire(key: GivenBytes, ttlMs: number, options: WriteOptions): Promise<boolean> {
+    const lifetime = { lease: "keep", expiry: { ttlMs: checkTtl(ttlMs) } };
+    return this.#ifExists(
+      "set the time to live",
+      keyOf(key),
+      (kept) => putOf(kept, undefined, lifetime),
+      options,
+    );
+  }
+
+  async persist(key: GivenBytes, options: WriteOptions): Promise<boolean> {
+    return this.#ifExists(
+      "remove the time to live",
+      keyOf(key),
+      (kept) => putOf(kept, undefined, { lease: "keep" }),
+      options,
+    );
+  }
+
+  async putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<boolean> {
     return this.#putIf(
       { subject: "created", relation: "equal", keys: keyOf(key), operand: 0 },
       value,
@@ -38,7 +68,7 @@ export class CompoundWrites {
     key: GivenBytes,
     expected: GivenBytes | undefined,
     value: GivenBytes,
-    options: CallOptions,
+    options: PutOptions,
   ): Promise<boolean> {
     if (expected === undefined) return this.putIfAbsent(key, value, options);
     const operand = valueBytes(expected);
@@ -49,29 +79,39 @@ export class CompoundWrites {
     key: GivenBytes,
     value: GivenBytes,
     revision: number,
-    options: CallOptions,
+    options: PutOptions,
   ): Promise<boolean> {
     const operand = checkWhole("revision", revision, 0);
     return this.#putIf({ subject: "modified", relation: "equal", keys: keyOf(key), operand }, value, options);
   }
 
-  async increment(key: GivenBytes, by: bigint | number, options: CallOptions): Promise<bigint> {
+  async increment(key: GivenBytes, by: bigint | number, options: WriteOptions): Promise<bigint> {
     const add = { type: "add", key: keyOf(key), by: checkI64(by) } as const;
     return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
   }
 
-  async batch(changes: Iterable<BatchChange>, options: CallOptions): Promise<number> {
+  async batch(changes: Iterable<BatchChange>, options: WriteOptions): Promise<number> {
     const operations = Array.from(changes, operationOf);
     const change = changeOf(transactionOf([], operations), true);
     return this.#send("write the batch", change, readRevision, options);
   }
 
+  #ifExists(
+    name: string,
+    key: Bytes,
+    operationOn: (key: Bytes) => Operation,
+    options: WriteOptions,
+  ): Promise<boolean> {
+    const exists = { subject: "created", relation: "greater", keys: key, operand: 0 } as const;
+    return this.#send(name, changeOf(transactionOf([exists], [operationOn(key)])), readIsTrue, options);
+  }
+
   #putIf(
     comparison: Comparison & { readonly keys: Bytes },
     value: GivenBytes,
-    options: CallOptions,
+    options: PutOptions,
   ): Promise<boolean> {
-    const put = putOf(comparison.keys, valueBytes(value));
+    const put = putOf(comparison.keys, valueBytes(value), lifetimeOf(options));
     return this.#send("put", changeOf(transactionOf([comparison], [put])), readIsTrue, options);
   }
 }
@@ -81,8 +121,9 @@ export function transactionOf(comparisons: readonly Comparison[], ifTrue: readon
   return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse: [] };
 }
 
-export function putOf(key: Bytes, value: Bytes): Operation {
-  return { type: "put", key, value, returnsPrevious: false };
+/** Without `value`, the key must exist and keeps its value. */
+export function putOf(key: Bytes, value: Bytes | undefined, lifetime?: PutLifetime): Operation {
+  return { type: "put", key, value, returnsPrevious: false, ...lifetime };
 }
 
 export function deleteOf(key: Bytes): Operation {
@@ -94,7 +135,7 @@ export function valueBytes(given: GivenBytes): Bytes {
 }
 
 function operationOf(change: BatchChange): Operation {
-  if (change?.type === "put") return putOf(keyOf(change.key), valueBytes(change.value));
+  if (change?.type === "put") return putOf(keyOf(change.key), valueBytes(change.value), lifetimeOf(change));
   if (change?.type === "delete") return deleteOf(keyOf(change.key));
   throw new TypeError(
     `Cannot write the batch: found ${shown(change)}, wanted {type: "put", key, value} or {type: "delete", key}`,

@@ -1,6 +1,8 @@
-import { decodeKeyRecord, type KeyRecord } from "../kv/key-record.ts";
+import { decodeKeyRecord } from "../kv/key-record.ts";
 import { type Bytes, copyBytes, copyRange, emptyBytes, fromUtf8, ownedBytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
+import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 
 /**
  * A value that arrives from a server is a part of a larger chunk of input. Without a copy, the value would keep the
@@ -30,8 +32,8 @@ export function readText(payload: ByteReader): string {
   return fromUtf8(payload.bytes());
 }
 
-export function readRecord(payload: ByteReader): KeyRecord {
-  return keptRecord(decodeKeyRecord(payload), payload.source);
+export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyRecord {
+  return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
 }
 
 /** Returns a record that the program may keep. Its value is a view of `source`, a chunk of input. */

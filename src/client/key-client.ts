@@ -1,11 +1,18 @@
-import type { KeyRecord } from "../kv/key-record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
-import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
+import {
+  abortable,
+  type CallOptions,
+  type PutOptions,
+  timeoutOf,
+  type WriteOptions,
+} from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
 import { type BatchChange, CompoundWrites, readRevision } from "./compound-writes.ts";
 import { type GivenBytes, keepBytes } from "./given-bytes.ts";
+import { givesLifetime } from "./given-lifetime.ts";
 import { checkRevision } from "./given-numbers.ts";
 import { type GivenRange, rangeToDelete } from "./given-range.ts";
 import { readKept, readRecord, readText } from "./kept-value.ts";
@@ -19,6 +26,7 @@ import {
   type VersionsOptions,
 } from "./range-reads.ts";
 import { exactText, type NextValue, ReadThenWrite } from "./read-then-write.ts";
+import type { KeyRecord } from "./remaining-time.ts";
 import type { Scan } from "./scan.ts";
 import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
 import { readStale, type Stale, type StaleOptions } from "./stale-read.ts";
@@ -125,15 +133,20 @@ export class KeyClient {
    * Sets the value of a key. When the promise resolves, the write is on the disks of a majority of the voters and is
    * applied. Resolves with the revision of the write. Rejects with a KVError. Its outcome is `unknown` when the write was
    * sent and no answer came in time.
+   *
+   * With `ttlMs` or `lease`, the servers delete the key later. Without them, the key loses its time to live and its lease.
    */
-  put(key: GivenBytes, value: GivenBytes, options: CallOptions = {}): Promise<number> {
+  put(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<number> {
+    if (options.whileHeld !== undefined || givesLifetime(options))
+      return this.#compound.put(key, value, options);
     const change = () =>
       ({ type: "put", key: keepBytes("key", key), value: keepBytes("value", value) }) as const;
     return this.#core.write("put", change, readRevision, options);
   }
 
   /** Removes a key. Resolves with true when the key existed, and with false when it did not. Rejects as `put` does. */
-  delete(key: GivenBytes, options: CallOptions = {}): Promise<boolean> {
+  delete(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
+    if (options.whileHeld !== undefined) return this.#compound.delete(key, options);
     return this.#core.write(
       "delete",
       () => ({ type: "delete", key: keepBytes("key", key) }),
@@ -142,8 +155,21 @@ export class KeyClient {
     );
   }
 
+  /**
+   * Lets the servers delete a key after `ttlMs` milliseconds: from 10 ms to 10 years. Its value and its lease stay.
+   * Resolves with false when the key does not exist. Rejects as `put` does.
+   */
+  expire(key: GivenBytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
+    return this.#compound.expire(key, ttlMs, options);
+  }
+
+  /** Removes the time to live of a key. Its value and its lease stay. Resolves and rejects as `expire` does. */
+  persist(key: GivenBytes, options: WriteOptions = {}): Promise<boolean> {
+    return this.#compound.persist(key, options);
+  }
+
   /** Sets the value of a key that does not exist. Resolves with false when it exists. Rejects as `put` does. */
-  putIfAbsent(key: GivenBytes, value: GivenBytes, options: CallOptions = {}): Promise<boolean> {
+  putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<boolean> {
     return this.#compound.putIfAbsent(key, value, options);
   }
 
@@ -155,7 +181,7 @@ export class KeyClient {
     key: GivenBytes,
     expected: GivenBytes | undefined,
     value: GivenBytes,
-    options: CallOptions = {},
+    options: PutOptions = {},
   ): Promise<boolean> {
     return this.#compound.compareAndSet(key, expected, value, options);
   }
@@ -168,7 +194,7 @@ export class KeyClient {
     key: GivenBytes,
     value: GivenBytes,
     revision: number,
-    options: CallOptions = {},
+    options: PutOptions = {},
   ): Promise<boolean> {
     return this.#compound.putIfRevision(key, value, revision, options);
   }
@@ -177,7 +203,7 @@ export class KeyClient {
    * Adds to a value that is a decimal number of 64 bits, and resolves with the sum. A missing key counts as 0. Rejects as
    * `put` does, also with the code `ErrNotNumber` or `ErrOverflow` (outcome `done`; nothing was changed).
    */
-  increment(key: GivenBytes, by: bigint | number = 1, options: CallOptions = {}): Promise<bigint> {
+  increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
     return this.#compound.increment(key, by, options);
   }
 
@@ -185,7 +211,7 @@ export class KeyClient {
    * Puts and deletes several keys at once: other programs see all changes or none. Resolves with the revision of the
    * changes. The last change of a key counts. At most 10,000 changes are possible. Rejects as `put` does.
    */
-  batch(changes: Iterable<BatchChange>, options: CallOptions = {}): Promise<number> {
+  batch(changes: Iterable<BatchChange>, options: WriteOptions = {}): Promise<number> {
     return this.#compound.batch(changes, options);
   }
 
@@ -195,18 +221,19 @@ export class KeyClient {
    * each slice. When such a call fails, a part of the keys may be deleted; then the outcome is `unknown`. Repeat the call
    * to delete the rest. Otherwise it rejects as `put` does.
    */
-  async deleteRange(range: GivenRange, options: CallOptions = {}): Promise<number> {
+  async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
   }
 
   /**
    * Moves the value of the key `from` to the key `to`, at once. Resolves with false, and changes nothing, when `from` does
-   * not exist, or when `to` exists and `overwrite` is not true. Rejects as `put` does.
+   * not exist, or when `to` exists and `overwrite` is not true. The time to live and the lease move with the value.
+   * Rejects as `put` does.
    */
   rename(
     from: GivenBytes,
     to: GivenBytes,
-    options: CallOptions & { readonly overwrite?: boolean } = {},
+    options: WriteOptions & { readonly overwrite?: boolean } = {},
   ): Promise<boolean> {
     return this.#readThenWrite.rename(from, to, options);
   }
@@ -214,6 +241,7 @@ export class KeyClient {
   /**
    * Replaces the value of a key by the value that `next` returns for it. Resolves with the revision of the write. `next`
    * gets the value as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it.
+   * The key keeps its time to live and its lease.
    *
    * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
    * limit has passed. `next` gets undefined when the key does not exist. It may return undefined to delete the key, or
@@ -223,12 +251,12 @@ export class KeyClient {
    * @example
    * await client.update("visits", (value) => `${Number(value ?? 0) + 1}`);
    */
-  update(key: GivenBytes, next: NextValue, options: CallOptions = {}): Promise<number> {
+  update(key: GivenBytes, next: NextValue, options: WriteOptions = {}): Promise<number> {
     return this.#readThenWrite.update(key, exactText, next, options);
   }
 
   /** Does the same as `update`, but `next` gets the value as bytes. */
-  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: CallOptions = {}): Promise<number> {
+  updateBytes(key: GivenBytes, next: NextValue<Bytes>, options: WriteOptions = {}): Promise<number> {
     return this.#readThenWrite.update(key, (value) => value, next, options);
   }
 
@@ -237,6 +265,7 @@ export class KeyClient {
    * that only read are possible, too. All changes have one revision, and other programs see all of them or none.
    *
    * A condition that is false is no error: `isTrue` of the result says which operations have run. Rejects as `put` does.
+   * With `whileHeld`, neither `then` nor `else` runs after the lock was lost.
    *
    * @example
    * const { isTrue, results } = await client
@@ -245,8 +274,8 @@ export class KeyClient {
    *   .then(operations.put("door", "closed"), operations.add("visits", 1))
    *   .else(operations.get("door"));
    */
-  transaction(): NewTransaction {
-    return new NewTransaction(this.#core.send);
+  transaction(options: WriteOptions = {}): NewTransaction {
+    return new NewTransaction(this.#core.send, options);
   }
 
   /**
@@ -263,7 +292,7 @@ export class KeyClient {
   #read<T>(
     key: GivenBytes,
     flags: number,
-    decode: (payload: ByteReader) => T,
+    decode: (payload: ByteReader, head: AnswerHead) => T,
     options: CallOptions,
   ): Promise<T | undefined> {
     return abortable(options.signal, "get", (resolve, reject) => {

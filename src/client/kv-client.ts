@@ -12,24 +12,31 @@
  * @module
  */
 
-import type { KeyRecord } from "../kv/key-record.ts";
+import type { ListedLease } from "../kv/lease/lease-read.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
-import type { CallOptions } from "./call-options.ts";
+import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs, statusTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { statusOfAll } from "./cluster-status.ts";
 import { type Comparable, type Comparison, compare } from "./comparisons.ts";
-import type { BatchChange } from "./compound-writes.ts";
+import { type BatchChange, valueBytes } from "./compound-writes.ts";
 import type { GivenBytes } from "./given-bytes.ts";
+import type { GivenLease, GivenLifetime } from "./given-lifetime.ts";
 import { checkAddress } from "./given-options.ts";
 import type { GivenRange } from "./given-range.ts";
 import { KeyClient } from "./key-client.ts";
 import { KVError } from "./kv-error.ts";
+import type { Lease } from "./lease/lease.ts";
+import { type GrantOptions, type LeaseOptions, Leases } from "./lease/leases.ts";
+import { OwnLeases } from "./lease/own-leases.ts";
+import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
+import { Leadership, type Lock } from "./lock/lock.ts";
+import { LockQueue } from "./lock/lock-queue.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./member-calls.ts";
 import type { MemberList, MemberStatus } from "./member-list.ts";
 import type { NodeStatus } from "./node-status.ts";
@@ -37,6 +44,7 @@ import type { Operation } from "./operation.ts";
 import { type FoundRange, operations, type Previous } from "./operations.ts";
 import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./range-reads.ts";
 import type { NextValue } from "./read-then-write.ts";
+import type { KeyRecord } from "./remaining-time.ts";
 import type { Scan } from "./scan.ts";
 import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
@@ -74,10 +82,21 @@ export type {
   FollowUpdate,
   FoundRange,
   GivenBytes,
+  GivenLease,
+  GivenLifetime,
   GivenRange,
+  GrantOptions,
+  HeldLock,
   KeyRecord,
   KeyVersion,
   KVClientOptions,
+  Leadership,
+  Lease,
+  LeaseOptions,
+  Leases,
+  ListedLease,
+  Lock,
+  LockOptions,
   MemberChange,
   MemberList,
   MemberReference,
@@ -87,6 +106,7 @@ export type {
   NodeStatus,
   Operation,
   Previous,
+  PutOptions,
   RangeOptions,
   ReadOptions,
   ReadyTransaction,
@@ -102,6 +122,7 @@ export type {
   WatchEvent,
   WatchOptions,
   WatchUpdate,
+  WriteOptions,
 };
 export { clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect };
 
@@ -146,7 +167,10 @@ export function makeKVClient(
  * It refuses servers of any other cluster, even when they listen at the address of a member.
  */
 export class KVClient extends KeyClient {
+  /** Grants, renews, revokes and lists leases by single requests. `lease()` makes a lease that renews itself. */
+  readonly leases: Leases;
   readonly #core: ClientCore;
+  readonly #ownLeases: OwnLeases;
   readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
   /** The connections of open snapshots. */
@@ -156,6 +180,8 @@ export class KVClient extends KeyClient {
     const core = new ClientCore(ends, options);
     super(core);
     this.#core = core;
+    this.leases = new Leases(core);
+    this.#ownLeases = new OwnLeases(core, this.leases);
     this.#watches = new ClientWatches(core);
     this.#members = new MemberCalls(core.calls, core.timeoutMs);
   }
@@ -196,6 +222,58 @@ export class KVClient extends KeyClient {
    */
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     return follow(this, options);
+  }
+
+  /**
+   * Makes a lease that this client renews until the program revokes it or closes the client. `lost` of the result tells
+   * when the program cannot rely on the lease any more. Rejects as `put` does.
+   *
+   * @example
+   * await using lease = await client.lease({ ttlMs: 10_000 });
+   * await client.put("workers/7", "10.0.0.7", { lease });
+   */
+  async lease(options: LeaseOptions): Promise<Lease> {
+    const grant = (id: string, rest: CallOptions) => this.leases.grant({ ...rest, ttlMs: options.ttlMs, id });
+    return (await this.#ownLeases.begin(options, grant)).lease;
+  }
+
+  /**
+   * Waits until this call holds the lock `name`. Calls get the lock one at a time, in the order in which the servers have
+   * received them. A second call of the same program waits, too. The lock uses keys that begin with `name` and "/".
+   *
+   * Rejects with a KVError: `Locked` after `waitMs`, `Aborted`, or as `put` does when the servers do not answer at the
+   * beginning. A call that already waits outlasts failures of the cluster. `signal` ends only the wait, not the lock.
+   *
+   * @example
+   * await using lock = await client.lock("report");
+   * await client.put("result", await compute(lock.signal), { whileHeld: lock });
+   */
+  lock(name: GivenBytes, options: LockOptions = {}): Promise<Lock> {
+    return this.#acquire(name, "", options);
+  }
+
+  /**
+   * Waits until this program leads the election `name`. Other programs then see `value`, for example an address, with
+   * `leaderOf` and `observe`. An election is a lock with a value, so it waits and rejects as `lock` does.
+   */
+  async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
+    return new Leadership(await this.#acquire(name, value, options), this);
+  }
+
+  /**
+   * Returns the record of the leader of an election, or of the holder of a lock; undefined when there is none. `created`
+   * of the record is the fencing token. Rejects as `get` does.
+   */
+  async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {
+    return (await new LockQueue(this, name).read(options)).records[0];
+  }
+
+  /**
+   * Yields what `leaderOf` returns: at once, and after each change of the leader or its value. After the first result the
+   * loop outlasts failures of the cluster. A loop that falls behind a compaction goes on with the present leader.
+   */
+  observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
+    return new LockQueue(this, name).observe(options);
   }
 
   /**
@@ -278,8 +356,11 @@ export class KVClient extends KeyClient {
    * Closes the client. Calls that are in flight reject with the code `Closed`, and so do later calls. The promise
    * resolves within about a second, even when a server hangs. Then the client no longer keeps the process alive. A
    * second call has no further effect.
+   *
+   * Leases and locks that the program has not released are lost. The servers end them after their time to live.
    */
   async close(): Promise<void> {
+    this.#ownLeases.close();
     await Promise.all([
       this.#core.close(),
       this.#watches.close(),
@@ -289,6 +370,12 @@ export class KVClient extends KeyClient {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  async #acquire(name: GivenBytes, value: GivenBytes, options: LockOptions): Promise<Lock> {
+    return new Acquisition(this.#core, this.#ownLeases, new LockQueue(this, name), options).run(
+      valueBytes(value),
+    );
   }
 
   /**

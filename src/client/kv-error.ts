@@ -21,6 +21,9 @@ export type Outcome = "not-done" | "refused" | "done" | "unknown";
  * - `Unreachable`: no server answered a stale read
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
  * - `NotText`: `update` found a value that is not UTF-8 text; `updateBytes` takes it
+ * - `Locked`: another program still held the lock after `waitMs`
+ * - `LockLost`: the lock of `whileHeld` is not held any more
+ * - `LeaseLost`, `Released`: reasons of the signals `lease.lost` and `lock.signal`
  * - `Damaged`: the checksum of a snapshot is wrong
  */
 export class KVError extends Error {
@@ -36,6 +39,15 @@ export class KVError extends Error {
     this.code = code;
     if (oldestRevision !== undefined) this.oldestRevision = oldestRevision;
   }
+}
+
+export function hasCode(error: unknown, code: string): boolean {
+  return error instanceof KVError && error.code === code;
+}
+
+/** For `catch` of a call whose failure does no harm. Every other error is a bug, so it is thrown again. */
+export function ignoreKVError(error: unknown): void {
+  if (!(error instanceof KVError)) throw error;
 }
 
 /** Returns the error of a write that the servers have applied with a failure as its result. */

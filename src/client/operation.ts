@@ -8,6 +8,8 @@ export interface ResultContext {
   readonly source: Bytes;
   /** The revision of the database after the transaction. */
   readonly revision: number;
+  /** The wall time of the cluster, if the answer has it. */
+  readonly wallMs: number | undefined;
 }
 
 /** A step of a transaction. The functions in `operations` make it. `Result` is the type of its result. */

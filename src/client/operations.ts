@@ -1,11 +1,13 @@
-import type { KeyRecord } from "../kv/key-record.ts";
 import type { OperationResult, Row } from "../kv/transaction/transaction-result.ts";
-import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
+import { copyBytes, emptyBytes } from "../lib/bytes.ts";
+import { putOf } from "./compound-writes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "./given-bytes.ts";
+import { checkTtl, type GivenLifetime, lifetimeOf } from "./given-lifetime.ts";
 import { checkI64, checkLimit } from "./given-numbers.ts";
 import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "./given-range.ts";
 import { keptRecord, keptValue } from "./kept-value.ts";
 import { Operation, type ResultContext } from "./operation.ts";
+import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 import { ScannedRecord } from "./scanned-record.ts";
 import { ReadyTransaction } from "./transaction-builder.ts";
 
@@ -35,7 +37,7 @@ export const operations = {
     const reads = range.keysOnly === true ? "keys" : "records";
     return new Operation(
       { type: "range", range: rangeOf(range), reads, limit: checkLimit(range.limit) },
-      ({ rows = [], hasMore = false }, { source }) => ({ records: recordsOf(rows, source), hasMore }),
+      ({ rows = [], hasMore = false }, context) => ({ records: recordsOf(rows, context), hasMore }),
     );
   },
 
@@ -49,11 +51,20 @@ export const operations = {
 
   /**
    * Writes the present value of a key again, so that the key gets a new revision. When the key does not exist, the whole
-   * transaction fails with the code `ErrNoKey`.
+   * transaction fails with the code `ErrNoKey`. As with `put`, the key gets the given time to live and lease, or none.
    */
-  touch(key: GivenBytes): Operation<undefined> {
-    const asked = { type: "put", key: keyOf(key), value: undefined, returnsPrevious: false } as const;
-    return new Operation(asked, nothing);
+  touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
+    return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
+  },
+
+  /** Gives a key a new time to live, in ms. Its value and its lease stay. Fails as `touch` does. */
+  expire(key: GivenBytes, ttlMs: number): Operation<undefined> {
+    return operations.touch(key, { lease: "keep", ttlMs: checkTtl(ttlMs) });
+  },
+
+  /** Removes the time to live of a key. Its value and its lease stay. Fails as `touch` does. */
+  persist(key: GivenBytes): Operation<undefined> {
+    return operations.touch(key, { lease: "keep" });
   },
 
   delete: deleteKey,
@@ -76,6 +87,8 @@ export const operations = {
   transaction<Result>(inner: ReadyTransaction<Result>): Operation<Result> {
     if (!(inner instanceof ReadyTransaction))
       throw new TypeError("Cannot use this as an inner transaction: wanted client.transaction().then(...)");
+    if (inner.needsLock)
+      throw new TypeError("Cannot use whileHeld in an inner transaction: give it to the outermost one");
     return new Operation({ type: "transaction", transaction: inner.asked }, ({ transaction }, context) =>
       inner.resultOf(transaction!, context),
     );
@@ -83,15 +96,19 @@ export const operations = {
 } as const;
 
 /** Sets the value of a key. With `returnsPrevious`, the result is the record that the key had before. */
-function put(key: GivenBytes, value: GivenBytes): Operation<undefined>;
-function put(key: GivenBytes, value: GivenBytes, options: Previous): Operation<KeyRecord | undefined>;
 function put(
   key: GivenBytes,
   value: GivenBytes,
-  { returnsPrevious = false }: { readonly returnsPrevious?: boolean } = {},
+  options: Previous & GivenLifetime,
+): Operation<KeyRecord | undefined>;
+function put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
+function put(
+  key: GivenBytes,
+  value: GivenBytes,
+  { returnsPrevious = false, ...lifetime }: { readonly returnsPrevious?: boolean } & GivenLifetime = {},
 ): Operation<KeyRecord | undefined> {
   const asked = { type: "put", key: keyOf(key), value: bytesOf(keepBytes("value", value)) } as const;
-  return new Operation({ ...asked, returnsPrevious }, recordOf);
+  return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(lifetime) }, recordOf);
 }
 
 /** Deletes a key. The result says whether it existed. With `returnsPrevious`, the result is the record that it had. */
@@ -119,7 +136,7 @@ function deleteRange(
 ): Operation<number | readonly ScannedRecord[]> {
   const asked = { type: "delete-range", range: rangeToDelete(range), returnsPrevious } as const;
   return returnsPrevious
-    ? new Operation(asked, ({ rows = [] }, { source }) => recordsOf(rows, source))
+    ? new Operation(asked, ({ rows = [] }, context) => recordsOf(rows, context))
     : new Operation(asked, countOf);
 }
 
@@ -129,14 +146,22 @@ function countOf({ count }: OperationResult): number {
   return count ?? 0;
 }
 
-function recordOf({ record }: OperationResult, { source }: ResultContext): KeyRecord | undefined {
-  return record === undefined ? undefined : keptRecord(record, source);
+function recordOf({ record }: OperationResult, { source, wallMs }: ResultContext): KeyRecord | undefined {
+  return record === undefined ? undefined : withRemainingTime(keptRecord(record, source), wallMs);
 }
 
-function recordsOf(rows: readonly Row[], source: Bytes): ScannedRecord[] {
+function recordsOf(rows: readonly Row[], { source, wallMs }: ResultContext): ScannedRecord[] {
   return rows.map(({ key, record }) => {
     if (record === undefined) return new ScannedRecord(copyBytes(key), emptyBytes, 0, 0, 0);
     const { value, created, modified, count } = record;
-    return new ScannedRecord(copyBytes(key), keptValue(value, source), created, modified, count);
+    const kept = new ScannedRecord(
+      copyBytes(key),
+      keptValue(value, source),
+      created,
+      modified,
+      count,
+      record,
+    );
+    return withRemainingTime(kept, wallMs);
   });
 }

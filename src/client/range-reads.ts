@@ -2,6 +2,7 @@ import { type RangeRead, rangeReadBytes } from "../kv/range-read.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { method } from "../rpc/method.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "./client-limits.ts";
 import type { GivenBytes } from "./given-bytes.ts";
@@ -47,7 +48,7 @@ export interface VersionsOptions extends ReadOptions {
 export interface PagedRead<Row> {
   /** The action, for errors: for example "scan". */
   readonly name: string;
-  readonly decode: (payload: ByteReader) => RowPage<Row>;
+  readonly decode: (payload: ByteReader, head: AnswerHead) => RowPage<Row>;
 }
 
 /**
@@ -77,14 +78,23 @@ export class RangeReads {
   }
 
   /** Returns all pages of a read, one after the other. */
-  async *pages(
+  pages(
     name: string,
     asked: RangeRead,
     options: CallOptions,
   ): AsyncGenerator<RowPage<ScannedRecord>, undefined> {
-    const decode = (payload: ByteReader) => readRecords(payload, asked.reads);
+    const decode = (payload: ByteReader, head: AnswerHead) => readRecords(payload, asked.reads, head.wallMs);
+    return this.pagesOf({ name, decode }, asked, options);
+  }
+
+  /** Does the same as `pages`, for rows of any kind. */
+  async *pagesOf<Row>(
+    read: PagedRead<Row>,
+    asked: RangeRead,
+    options: CallOptions,
+  ): AsyncGenerator<RowPage<Row>, undefined> {
     for (let request: Bytes | undefined = rangeReadBytes(asked); request !== undefined; ) {
-      const page: RowPage<ScannedRecord> = await this.#page({ name, decode }, request, options);
+      const page: RowPage<Row> = await this.#page(read, request, options);
       yield page;
       request = page.next;
     }
@@ -97,7 +107,11 @@ export class RangeReads {
       isReverse: options.reverse === true,
       limit: checkLimit(options.limit),
     };
-    return this.#scan({ name: "scan", decode: (payload) => readRecords(payload, reads) }, asked, options);
+    return this.#scan(
+      { name: "scan", decode: (payload, head) => readRecords(payload, reads, head.wallMs) },
+      asked,
+      options,
+    );
   }
 
   versions(key: GivenBytes, options: VersionsOptions): Scan<KeyVersion> {
@@ -136,17 +150,15 @@ export class RangeReads {
   }
 }
 
-/** Whether a server of version 0.2 has refused the request, because it does not know reads of several keys. */
+/** Version 0.2 does not know reads of several keys, and version 0.3 does not know reads of leases. They answer so. */
+const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
+
 function isFromOldServer(error: unknown): boolean {
-  return (
-    error instanceof KVError &&
-    error.code === "NoKeyValue" &&
-    error.message.includes(`method ${method.range} is no request`)
-  );
+  return error instanceof KVError && oldRefusals.some((text) => error.message.includes(text));
 }
 
 function tooOld(name: string): KVError {
-  const text = `Cannot ${name}: the server is older than version 0.3.0; upgrade all servers of the cluster`;
+  const text = `Cannot ${name}: the server is too old for this request; upgrade all servers of the cluster`;
   return new KVError("refused", "ErrLevel", text);
 }
 

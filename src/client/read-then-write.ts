@@ -10,6 +10,7 @@ import { changeOf, type SendChange } from "./change.ts";
 import { conflictPauseMsMax } from "./client-limits.ts";
 import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
 import type { GivenBytes } from "./given-bytes.ts";
+import { lifetimeOf } from "./given-lifetime.ts";
 import { keyOf } from "./given-range.ts";
 import { KeyTurns, type TimedOptions } from "./key-turns.ts";
 import { KVError } from "./kv-error.ts";
@@ -65,7 +66,9 @@ export class ReadThenWrite {
       throw new TypeError("Cannot update: wanted a function that returns the new value of the key");
     const written = await this.#write("update", kept, options, async (record) => {
       const value = await next(record && read(record.value));
-      return [value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value))];
+      return [
+        value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value), record && lifetimeOf(record)),
+      ];
     });
     return written!.revision;
   }
@@ -79,7 +82,9 @@ export class ReadThenWrite {
     const isFree = { subject: "created", relation: "equal", keys: target, operand: 0 } as const;
     const written = await this.#write("rename", source, options, (record) => {
       if (record === undefined) return undefined;
-      const move = equalBytes(source, target) ? [] : [putOf(target, record.value), deleteOf(source)];
+      const move = equalBytes(source, target)
+        ? []
+        : [deleteOf(source), putOf(target, record.value, lifetimeOf(record))];
       const transaction = transactionOf(options.overwrite === true ? [] : [isFree], move);
       return [{ type: "transaction", transaction }];
     });

@@ -3,6 +3,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
 import { type Method, method } from "../rpc/method.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
 import { attemptTimeoutMs, readsInFlightMax } from "./client-limits.ts";
 import { DeadlineTimer } from "./deadline-timer.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
@@ -15,7 +16,7 @@ interface AskedRead<T> {
   /** The action, for errors: for example "get". */
   readonly name: string;
   /** Decodes the payload of the answer when the key exists. */
-  readonly decode: (payload: ByteReader) => T;
+  readonly decode: (payload: ByteReader, head: AnswerHead) => T;
   readonly timeoutMs: number;
   readonly resolve: (value: T | undefined) => void;
   readonly reject: (error: unknown) => void;
@@ -49,7 +50,7 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
   isListed = false;
   /** Undefined while the read waits because too many other reads are in flight. */
   call: { abort(): void } | undefined = undefined;
-  readonly #decode: (payload: ByteReader) => T;
+  readonly #decode: (payload: ByteReader, head: AnswerHead) => T;
   readonly #resolve: (value: T | undefined) => void;
   readonly #reject: (error: unknown) => void;
   readonly #window: ReadWindow;
@@ -69,8 +70,8 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
     return attemptTimeoutMs;
   }
 
-  read(payload: ByteReader): T {
-    return this.#decode(payload);
+  read(payload: ByteReader, head: AnswerHead): T {
+    return this.#decode(payload, head);
   }
 
   found(payload: T): void {

@@ -3,6 +3,7 @@ import { deletedRow, pageEnd, type RangeRead, recordRow } from "../kv/range-read
 import { type Bytes, emptyBytes, fromUtf8 } from "../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
+import { withRemainingTime } from "./remaining-time.ts";
 
 /** A key with its value. A program may keep it as long as it likes: it keeps no other data in memory. */
 export class ScannedRecord {
@@ -19,6 +20,8 @@ export class ScannedRecord {
   declare readonly lease?: string;
   /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
   declare readonly expires?: number;
+  /** The time until `expires` when the server answered, in ms. Absent without a time to live, and in a watch. */
+  declare readonly remainingMs?: number;
 
   constructor(
     key: Bytes,
@@ -97,8 +100,14 @@ export interface RowPage<Row> {
 }
 
 /** Reads the rows of a page. It copies each key and value once, and creates no other objects than the records. */
-export function readRecords(payload: ByteReader, reads: RangeRead["reads"]): RowPage<ScannedRecord> {
-  return readPage(payload, reads === "keys" ? readKeyRow : readRecordRow);
+export function readRecords(
+  payload: ByteReader,
+  reads: RangeRead["reads"],
+  wallMs?: number,
+): RowPage<ScannedRecord> {
+  const page = readPage(payload, reads === "keys" ? readKeyRow : readRecordRow);
+  for (const record of page.rows) withRemainingTime(record, wallMs);
+  return page;
 }
 
 export function readVersions(payload: ByteReader): RowPage<KeyVersion> {

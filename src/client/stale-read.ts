@@ -1,6 +1,7 @@
 import type { ByteReader, ByteWriter } from "../lib/codec.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { method } from "../rpc/method.ts";
+import type { AnswerHead } from "../rpc/reply.ts";
 import { encodeRequestHead, isStale, withLife } from "../rpc/request.ts";
 import type { CallOptions } from "./call-options.ts";
 import { replyOf } from "./call-reply.ts";
@@ -32,7 +33,7 @@ export interface Stale<T> {
 export async function readStale<T>(
   ends: readonly ClientEnd[],
   key: KeptBytes,
-  decode: (payload: ByteReader) => T,
+  decode: (payload: ByteReader, head: AnswerHead) => T,
   { maxAgeMs = Number.POSITIVE_INFINITY }: StaleOptions,
   deadline: { leftMs(): number },
 ): Promise<Stale<T>> {

@@ -5,7 +5,7 @@ import {
 } from "../kv/transaction/transaction-result.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
-import type { CallOptions } from "./call-options.ts";
+import type { WriteOptions } from "./call-options.ts";
 import { changeOf, type SendChange } from "./change.ts";
 import { Comparison } from "./comparisons.ts";
 import { shown } from "./given-options.ts";
@@ -36,8 +36,13 @@ export interface ElseResult<Else extends Operations> {
   readonly results: ResultsOf<Else>;
 }
 
-interface Parts {
+/** What `client.transaction()` gives to all later steps. */
+interface Origin {
   readonly send: SendChange;
+  readonly options: WriteOptions;
+}
+
+interface Parts extends Origin {
   readonly comparisons: readonly Comparison[];
   readonly ifTrue: Operations;
   readonly ifFalse: Operations;
@@ -45,34 +50,34 @@ interface Parts {
 
 /** A transaction without operations. It cannot run yet. */
 export class NewTransaction {
-  readonly #send: SendChange;
+  readonly #origin: Origin;
 
-  constructor(send: SendChange) {
-    this.#send = send;
+  constructor(send: SendChange, options: WriteOptions = {}) {
+    this.#origin = { send, options };
   }
 
   /** Adds conditions. They see the state before the transaction. */
   if(...comparisons: readonly Comparison[]): ConditionalTransaction {
     for (const given of comparisons)
       if (!(given instanceof Comparison)) throw notA("a condition", given, 'compare.valueOf("a").is("1")');
-    return new ConditionalTransaction(this.#send, comparisons);
+    return new ConditionalTransaction(this.#origin, comparisons);
   }
 
   /** Adds the operations. They run in order, and each one sees the effects of the earlier ones. */
   // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
   then<Then extends Operations>(...operations: Then): ReadyTransaction<ThenResult<Then>> {
     const ifTrue = checkOperations(operations);
-    return new ReadyTransaction({ send: this.#send, comparisons: [], ifTrue, ifFalse: [] });
+    return new ReadyTransaction({ ...this.#origin, comparisons: [], ifTrue, ifFalse: [] });
   }
 }
 
 /** A transaction with conditions, and without operations. It cannot run yet. */
 export class ConditionalTransaction {
-  readonly #send: SendChange;
+  readonly #origin: Origin;
   readonly #comparisons: readonly Comparison[];
 
-  constructor(send: SendChange, comparisons: readonly Comparison[]) {
-    this.#send = send;
+  constructor(origin: Origin, comparisons: readonly Comparison[]) {
+    this.#origin = origin;
     this.#comparisons = comparisons;
   }
 
@@ -82,8 +87,13 @@ export class ConditionalTransaction {
    */
   // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
   then<Then extends Operations>(...operations: Then): CompleteTransaction<Then> {
-    const [send, comparisons] = [this.#send, this.#comparisons];
-    return new CompleteTransaction({ send, comparisons, ifTrue: checkOperations(operations), ifFalse: [] });
+    const comparisons = this.#comparisons;
+    return new CompleteTransaction({
+      ...this.#origin,
+      comparisons,
+      ifTrue: checkOperations(operations),
+      ifFalse: [],
+    });
   }
 }
 
@@ -114,16 +124,24 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
    * Runs the transaction. Rejects with a KVError as `put` does. `run` sends the transaction at once, and `await` a moment
    * later. So a `put` right after the call of `run` takes effect after the transaction.
    */
-  run(options: CallOptions = {}): Promise<Result> {
+  run(options: WriteOptions = {}): Promise<Result> {
     this.#result ??= this.#run(options);
     return this.#result;
   }
 
-  async #run(options: CallOptions): Promise<Result> {
+  async #run(options: WriteOptions): Promise<Result> {
     const { asked } = this;
-    const read = (payload: ByteReader, { revision }: AnswerHead) =>
-      this.resultOf(decodeTransactionResult(payload, asked), { source: payload.source, revision });
-    return this.parts.send("run the transaction", changeOf(asked), read, options);
+    const read = (payload: ByteReader, { revision, wallMs }: AnswerHead) =>
+      this.resultOf(decodeTransactionResult(payload, asked), { source: payload.source, revision, wallMs });
+    return this.parts.send("run the transaction", changeOf(asked), read, {
+      ...this.parts.options,
+      ...options,
+    });
+  }
+
+  /** Whether the transaction was made with `whileHeld`. */
+  get needsLock(): boolean {
+    return this.parts.options.whileHeld !== undefined;
   }
 
   /** The transaction as the servers get it. */

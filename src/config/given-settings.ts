@@ -18,6 +18,10 @@ export interface GivenSetting {
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
 const clientVariables: readonly string[] = ["KVRAFT_ENDPOINTS", "KVRAFT_HISTFILE"];
+/** Environment variables that `lock`, `elect` and `watch` set for the command that they run. That may be kvraft itself. */
+const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "REVISION"].map(
+  (name) => prefix + name,
+);
 
 export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
@@ -65,7 +69,10 @@ export class GivenSettings {
   unknown(): { readonly name: string; readonly near: string | undefined }[] {
     const known = [...this.#known];
     return [...this.#variables.keys()]
-      .filter((name) => !this.#known.has(name) && !clientVariables.includes(name))
+      .filter(
+        (name) =>
+          !this.#known.has(name) && !clientVariables.includes(name) && !passedVariables.includes(name),
+      )
       .map((name) => ({ name, near: nearest(name, known) }));
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Durations and sizes as people write them.
  *
- *     duration := number ("ms" | "s" | "m" | "h")?     without a unit: milliseconds
+ *     duration := number ("ms" | "s" | "m" | "h" | "d")? without a unit: milliseconds
  *     size     := number ("B" | "KiB" | "MiB" | "GiB")?   without a unit: bytes
  *     number   := digits ("." digits)?
  *
@@ -12,6 +12,7 @@ const msByUnit = new Map([
   ["s", 1_000],
   ["m", 60_000],
   ["h", 3_600_000],
+  ["d", 86_400_000],
 ]);
 
 const bytesByUnit = new Map([

@@ -135,12 +135,12 @@ describe("a mistake in a transaction", () => {
     ["pt a b", 'Unknown command "pt"; did you mean "put"?'],
     [
       "frobnicate",
-      'Unknown command "frobnicate"; wanted: if, get, list, put, delete, increment, then, else, txn, end',
+      'Unknown command "frobnicate"; wanted: if, get, list, put, expire, persist, delete, increment, then, else, txn, end',
     ],
     ["put a", 'put takes 2 arguments, found "a"; wanted: put <key> <value>'],
     ["put a b --raw", "Unknown flag --raw"],
     ['get "a', 'the quote " is not closed'],
-    ["if", '"if" needs a second word, one of: value, created, modified, count, exists, missing'],
+    ["if", '"if" needs a second word, one of: value, created, modified, count, lease, exists, missing'],
     ["if valu a = 1", 'Unknown command "if valu"; did you mean "if value"?'],
     ["if value a == 1", 'if value found "==", wanted =, !=, < or >'],
     ["if modified a = x", 'if modified found "x", wanted a whole number from 0'],
@@ -237,7 +237,7 @@ describe("a transaction in JSON", () => {
     ['{"then": [{"key": "a"}]}', 'an object has no field "type"'],
     [
       '{"then": [{"type": "pt"}]}',
-      'found the type "pt", wanted one of: get, list, put, delete, increment, txn',
+      'found the type "pt", wanted one of: get, list, put, expire, persist, delete, increment, txn',
     ],
     ['{"then": [{"type": "put", "key": "a"}]}', 'put needs the field "value"'],
     ['{"then": [{"type": "put", "key": "a", "vlaue": "1"}]}', 'unknown field "vlaue"; did you mean "value"?'],

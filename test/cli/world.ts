@@ -176,6 +176,14 @@ export class FakeClient implements Client {
     return revision;
   }
 
+  // test/coordination runs the commands with these calls against real servers.
+  declare expire: Client["expire"];
+  declare persist: Client["persist"];
+  declare leases: Client["leases"];
+  declare lock: Client["lock"];
+  declare elect: Client["elect"];
+  declare observe: Client["observe"];
+
   async status(): Promise<NodeStatus[]> {
     this.#mayFail();
     return this.nodes;

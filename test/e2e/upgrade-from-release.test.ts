@@ -43,6 +43,10 @@ for (const version of programs)
 
     for (const [index, server] of cluster.servers.entries()) {
       await awaitLevel(cluster, level);
+      await expectTooOld(client.put("early", "1", { ttlMs: 1000 }));
+      await expectTooOld(client.lock("early"));
+      await expectTooOld(client.leases.renew("00000000000000ab"));
+      if (index === 0) await expectTooOld(Array.fromAsync(client.leases.list()));
       expect(await cluster.stop(index)).toBe(0);
       server.binary = binary;
       server.start();
@@ -60,6 +64,10 @@ for (const version of programs)
     expect(results).toMatchObject([2n, { created: expect.any(Number) }]);
     const keys = (await Array.fromAsync(client.scan({ end: "d" }))).map(({ keyText }) => keyText);
     expect(keys).toEqual(["before", "counter"]);
+
+    await using lock = await client.lock("late");
+    const from = await client.put("brief", "1", { ttlMs: 10, whileHeld: lock });
+    for await (const _ of client.watch({ key: "brief", from, types: ["expired"] })) break;
   }, 60_000);
 
 async function expectTooOld(call: Promise<unknown>): Promise<void> {

@@ -288,6 +288,14 @@ export interface ClientPlan {
   readonly deletePerMille: number;
 }
 
+/** A client program that takes a lock again and again. */
+export interface LockHolderPlan {
+  readonly ttlMs: number;
+  /** The rate of its monotonic clock, and the error of its wall clock. */
+  readonly clockRate: number;
+  readonly skewMs: number;
+}
+
 /** A client program that works on many keys at once. */
 export interface ProgramPlan {
   readonly operations: number;
@@ -308,6 +316,8 @@ export interface Plan {
   /** The port for the other servers. Undefined when the servers use the port for clients. */
   readonly peerPort?: number;
   readonly clients: readonly ClientPlan[];
+  /** Programs that compete for a lock. Most worlds have none. */
+  readonly lockHolders?: readonly LockHolderPlan[];
   /** Programs with transactions, counters and scans. Most worlds have none. */
   readonly programs?: readonly ProgramPlan[];
   /** How much of the past the servers keep. Default: little. */

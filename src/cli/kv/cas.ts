@@ -2,6 +2,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { decodeArgument, printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
+import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 
 export const casCommand: Command = {
   name: "cas",
@@ -12,7 +13,7 @@ export const casCommand: Command = {
   argumentsMax: 3,
   takesBytes: true,
   keyArguments: 1,
-  flags: [],
+  flags: lifetimeFlags,
   details: [
     "Compares and stores in one step: of several clients that try it at the same time, only one succeeds. OLD and NEW are",
     "always the text itself. For a key that does not exist yet, use kvraft put --if-absent.",
@@ -27,8 +28,9 @@ export const casCommand: Command = {
     const [key, old, next] = positionals.map((text, at) =>
       decodeArgument(text, settings.encoding, at === 0 ? "key" : "value"),
     );
+    const lifetime = lifetimeIn(call, casCommand);
     return withClient(context, settings, async (client) => {
-      if (!(await client.compareAndSet(key!, old!, next!))) {
+      if (!(await client.compareAndSet(key!, old!, next!, lifetime))) {
         context.stderr.write("not stored: the key does not have the expected value\n");
         return exitStatus.negative;
       }

@@ -36,6 +36,8 @@ export class ImportJob {
   nextLine: number;
   /** How many keys are stored. */
   keys = 0;
+  /** How many keys were left out because they have a lease. Without that lease they would stay for ever. */
+  skipped = 0;
   readonly #inFlight: Batch[] = [];
   #puts: ImportedPut[] = [];
   #lines: number[] = [];
@@ -61,6 +63,10 @@ export class ImportJob {
       if (put instanceof DamagedLine) {
         await this.#finish(number);
         throw put;
+      }
+      if (put.hasLease) {
+        this.skipped++;
+        continue;
       }
       const bytes = put.key.length + put.value.length;
       if (this.#puts.length === batchKeysMax || this.#bytes + bytes > batchBytesMax) {

@@ -1,3 +1,4 @@
+import { expiresMsMax, isLeaseId } from "../../client/given-lifetime.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { decodeArgument } from "../output.ts";
@@ -7,6 +8,9 @@ export interface ImportedPut {
   readonly type: "put";
   readonly key: Bytes;
   readonly value: Bytes;
+  /** In ms since 1970. */
+  readonly expires: number | undefined;
+  readonly hasLease: boolean;
 }
 
 const wanted = 'wanted one JSON object such as {"key":"a","value":"1"}';
@@ -20,7 +24,24 @@ export function parseRecord(line: Bytes): ImportedPut {
   const text = fromUtf8Strict(line);
   if (text === undefined) throw damaged(`found bytes that are not UTF-8 text, ${wanted}`);
   const fields = fieldsOf(text);
-  return { type: "put", key: bytesIn(fields, keyForms), value: bytesIn(fields, valueForms) };
+  const { expires, lease } = fields;
+  const [key, value] = [bytesIn(fields, keyForms), bytesIn(fields, valueForms)];
+  return {
+    type: "put",
+    key,
+    value,
+    expires: timeOf(expires),
+    hasLease: typeof lease === "string" && isLeaseId(lease),
+  };
+}
+
+/** A time without its zone is refused, because its meaning would depend on the machine. */
+function timeOf(field: unknown): number | undefined {
+  if (field === undefined || field === null) return undefined;
+  const hasForm = typeof field === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(field);
+  const timeMs = hasForm ? Date.parse(field) : 0;
+  if (timeMs > 0 && timeMs <= expiresMsMax) return timeMs;
+  throw damaged('"expires" is not a time after 1970 such as "2030-12-01T00:00:00.000Z"');
 }
 
 function fieldsOf(text: string): Readonly<Record<string, unknown>> {

@@ -20,8 +20,10 @@ export const importCommand: Command = {
   ],
   details: [
     'Reads one JSON object from each line, such as {"key":"a","value":"1"}, from a file or, with -, from stdin. The output',
-    "of kvraft export and of kvraft list -o json has this form. Fields such as keyBase64 and valueHex hold any bytes. Other",
-    "fields are ignored.",
+    "of kvraft export and of kvraft list -o json has this form. Fields such as keyBase64 and valueHex hold any bytes.",
+    "",
+    "A key with the field expires ends at that time, or at once if the time has passed. A key with the field lease is",
+    "left out, because it belongs to a running program; stderr tells the number. Other fields are ignored.",
     "",
     "An import overwrites the values of keys that exist. It can be repeated: the result is the same. When it ends early,",
     "also by Ctrl-C, stderr names the line from which --from continues.",
@@ -51,6 +53,7 @@ export const importCommand: Command = {
         return tellFailure(context, job, from, error);
       }
       progress.clear();
+      if (job.skipped > 0) context.stderr.write(`left out ${keysText(job.skipped)} with a lease\n`);
       const imported = job.keys;
       context.stdout.write(
         call.settings.format === "json" ? jsonLine({ imported }) : `imported ${keysText(imported)}\n`,

@@ -1,4 +1,5 @@
 import { compare } from "../../client/comparisons.ts";
+import type { GivenLifetime } from "../../client/given-lifetime.ts";
 import { operations } from "../../client/operations.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
@@ -8,11 +9,12 @@ import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, readAll } from "../input.ts";
 import { decodeArgument, decodeContent, printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
+import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 import { numberFlag } from "./range-flags.ts";
 
 export const putCommand: Command = {
   name: "put",
-  foreignNames: ["set", "store", "write", "insert", "add", "update", "setnx", "create", "mset"],
+  foreignNames: ["set", "store", "write", "insert", "add", "update", "setnx", "create", "mset", "setex"],
   summary: "Store a value under a key",
   usage: "<key> [<value> | - | @file]",
   argumentsMin: 1,
@@ -32,6 +34,7 @@ export const putCommand: Command = {
       value: "N",
       summary: "store the value only if the key was last changed at revision N; 0: does not exist",
     },
+    ...lifetimeFlags,
   ],
   details: [
     "The value is one of these:",
@@ -47,14 +50,17 @@ export const putCommand: Command = {
     "With -o json, prints the new revision of the key. It is also the field modified of kvraft get -o json. To change a",
     "value safely, read it, and store the new value with --if-revision.",
     "",
+    "Without --ttl and --lease, the key loses the time to live and the lease that it had.",
+    "",
     "Exit status:",
     "  0  the value is stored",
-    "  1  the condition of --if-absent or --if-revision is false; nothing was changed",
+    "  1  the condition of --if-absent or --if-revision is false, or the lease does not exist; nothing was changed",
   ].join("\n"),
   examples: [
     "kvraft put greeting 'hello, world'",
     "kvraft put photo @photo.jpg",
     "date | kvraft put now",
+    "kvraft put --ttl 30m session/alice token",
     "kvraft put --if-absent owner alice",
     "kvraft put --if-revision 120 greeting hi",
   ],
@@ -64,11 +70,14 @@ export const putCommand: Command = {
     const revision = numberFlag(call, "if-revision", putCommand, 0);
     if (revision !== undefined && call.flags.has("if-absent"))
       throw usageError("--if-absent and --if-revision cannot be used together", putCommand);
+    const lifetime = lifetimeIn(call, putCommand);
     const value = await readValue(context, call);
     return withClient(context, call.settings, async (client) => {
       const wanted = call.flags.has("if-absent") ? 0 : revision;
       const stored =
-        wanted === undefined ? await client.put(key, value) : await putIf(client, key, value, wanted);
+        wanted === undefined
+          ? await client.put(key, value, lifetime)
+          : await putIf(client, key, value, wanted, lifetime);
       if (stored === undefined)
         return refuse(
           context,
@@ -84,11 +93,17 @@ export const putCommand: Command = {
  * Stores the value if the key was last changed at the revision `wanted`, which is 0 for a missing key. Returns the new
  * revision, or undefined when the condition is false.
  */
-async function putIf(client: Client, key: Bytes, value: Bytes, wanted: number): Promise<number | undefined> {
+async function putIf(
+  client: Client,
+  key: Bytes,
+  value: Bytes,
+  wanted: number,
+  lifetime: GivenLifetime,
+): Promise<number | undefined> {
   const { isTrue, revision } = await client
     .transaction()
     .if(compare.modifiedOf(key).is(wanted))
-    .then(operations.put(key, value));
+    .then(operations.put(key, value, lifetime));
   return isTrue ? revision : undefined;
 }
 

@@ -24,14 +24,20 @@ export function writeField(lines: LineWriter, bytes: Bytes, { encoding }: Settin
 }
 
 /** The fields of a record in JSON. They are the same in the output of all commands, and `import` reads them. */
-export function recordFields(
-  key: Bytes,
-  { value, created, modified, count }: KeyRecord,
-  { encoding }: Settings,
-): Record<string, unknown> {
+export function recordFields(key: Bytes, record: KeyRecord, { encoding }: Settings): Record<string, unknown> {
+  const { value, created, modified, count } = record;
   return {
     ...jsonField("key", key, encoding),
     ...jsonField("value", value, encoding),
     ...{ created, modified, count },
+    ...lifetimeFields(record),
+  };
+}
+
+/** The fields `lease` and `expires` in JSON. Each one is there only when the key has it. */
+export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, string> {
+  return {
+    ...(lease !== undefined && { lease }),
+    ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
   };
 }

@@ -1,10 +1,14 @@
+import { lifetimeOf } from "../../client/given-lifetime.ts";
+import { operations } from "../../client/operations.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
+import { noLease } from "../../kv/lease/lease-rows.ts";
 import type { Comparison, Relation } from "../../kv/transaction/comparison.ts";
 import type { Operation } from "../../kv/transaction/transaction.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
 import { summandOf } from "../kv/increment.ts";
+import { lifetimeFlags, lifetimeIn, parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
 import {
   bytesFlag,
   limitFlag,
@@ -99,6 +103,10 @@ export const conditions: readonly Condition[] = [
       },
     ),
   ),
+  condition("lease", `(${rangeUsage}) = | != (<id> | 0)`, ["key", "operator", "operand"], (call, self) => {
+    const { keys, relation, text } = comparisonOf(call, self);
+    return { subject: "lease", relation, keys, operand: text === "0" ? noLease : parseLeaseId(text, self) };
+  }),
   condition("exists", rangeUsage, ["key"], (call, self) => {
     return { subject: "created", relation: "greater", keys: keysOf(call, self, 0), operand: 0 };
   }),
@@ -131,10 +139,20 @@ export const actions: readonly Action[] = [
       return { type: "range", range: rangeOf(call, self, prefix), reads, limit };
     },
   ),
-  action("put", "<key> <value>", ["key", "value"], 2, [], (call) => ({
+  action("put", "<key> <value>", ["key", "value"], 2, lifetimeFlags, (call, self) => ({
     ...{ type: "put", key: keyOf(call), returnsPrevious: false },
     value: decodeArgument(call.positionals[1]!, call.settings.encoding, "value"),
+    ...lifetimeOf(lifetimeIn(call, self)),
   })),
+  action(
+    "expire",
+    "<key> <duration>",
+    ["key", "ttl"],
+    2,
+    [],
+    (call, self) => operations.expire(keyOf(call), parseTtl(call.positionals[1]!, self)).asked,
+  ),
+  action("persist", "<key>", ["key"], 1, [], (call) => operations.persist(keyOf(call)).asked),
   action("delete", `${rangeUsage} | --all`, ["key"], 0, [prefixFlag, allFlag], (call, self) => {
     const keys = keysToDelete(call, self);
     return keys instanceof Uint8Array
@@ -157,7 +175,7 @@ function action(
 ): Action {
   const self: Action = {
     ...{ kind: "action", name, usage, names, argumentsMin, argumentsMax: names.length, flags },
-    ...{ takesBytes: true, plainNames: ["by"] },
+    ...{ takesBytes: true, plainNames: ["by", "ttl"] },
     operate: (call) => operate(call, self),
   };
   return self;

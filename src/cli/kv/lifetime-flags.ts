@@ -1,0 +1,48 @@
+import { type GivenLifetime, isLeaseId } from "../../client/given-lifetime.ts";
+import { formatDuration, parseDuration } from "../../config/units.ts";
+import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
+import { usageError } from "../args.ts";
+import type { Call, Flag, Syntax } from "../context.ts";
+
+/** The flags that say how long a stored key lives. */
+export const lifetimeFlags: readonly Flag[] = [
+  {
+    name: "ttl",
+    value: "DURATION",
+    summary: "delete the key after this time, like 10s or 7d; keep: as before",
+  },
+  { name: "lease", value: "ID", summary: "delete the key when this lease ends; keep: as before" },
+];
+
+/** Returns the values of --ttl and --lease. Throws a UsageError when one is not valid. */
+export function lifetimeIn({ flags }: Call, command: Syntax): GivenLifetime {
+  const [ttl, lease] = [flags.get("ttl"), flags.get("lease")];
+  return {
+    ...(typeof ttl === "string" && { ttlMs: ttl === "keep" ? ttl : parseTtl(ttl, command) }),
+    ...(typeof lease === "string" && { lease: lease === "keep" ? lease : parseLeaseId(lease, command) }),
+  };
+}
+
+/** Returns a time to live in ms. Throws a UsageError when the text is none. */
+export function parseTtl(text: string, command: Syntax): number {
+  const ttlMs = durationWithUnit(text);
+  if (ttlMs !== undefined && ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
+  const wanted = `a duration from ${formatDuration(ttlMsMin)} to 10 years with its unit (ms, s, m, h, d), like 10s`;
+  throw usageError(`The time to live is ${JSON.stringify(text)}, must be ${wanted}`, command);
+}
+
+/** Returns undefined for a number without a unit: 10 means 10 ms in a configuration, and 10 s in other databases. */
+export function durationWithUnit(text: string): number | undefined {
+  return /[a-z]$/.test(text) ? parseDuration(text) : undefined;
+}
+
+export function parseLeaseId(text: string, command: Syntax): string {
+  if (isLeaseId(text)) return text.toLowerCase();
+  const wanted = "16 hexadecimal digits that are not all 0, as lease grant prints them";
+  throw usageError(`The id of the lease is ${JSON.stringify(text)}, must be ${wanted}`, command);
+}
+
+/** Returns a remaining time in seconds, such as 9.98s. `parseDuration` reads this form. */
+export function formatRemaining(ms: number): string {
+  return `${ms / 1000}s`;
+}

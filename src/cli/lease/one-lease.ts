@@ -1,0 +1,28 @@
+import type { Call, Client, Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { parseLeaseId } from "../kv/lifetime-flags.ts";
+import { withClient } from "../with-client.ts";
+
+/** Makes a command whose argument is the id of a lease. `run` resolves with false when the lease does not exist. */
+export function commandOnLease(
+  help: Required<Pick<Command, "name" | "foreignNames" | "summary" | "flags" | "details">>,
+  run: (context: Context, call: Call, leases: Client["leases"], id: string) => Promise<boolean>,
+): Command {
+  const command: Command = {
+    ...help,
+    usage: "<id>",
+    argumentsMin: 1,
+    argumentsMax: 1,
+    details: `${help.details}\n\nExit status:\n  0  done\n  1  the lease does not exist; stderr says "lease not found"`,
+    examples: [`kvraft ${help.name} 7c0e19d2a4b3f851`],
+    run: async (context, call) => {
+      const id = parseLeaseId(call.positionals[0]!, command);
+      return withClient(context, call.settings, async ({ leases }) => {
+        if (await run(context, call, leases, id)) return exitStatus.done;
+        context.stderr.write(`lease not found: ${id} has expired, was revoked, or was never granted\n`);
+        return exitStatus.negative;
+      });
+    },
+  };
+  return command;
+}

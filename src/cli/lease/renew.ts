@@ -1,0 +1,42 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasCode } from "../../client/kv-error.ts";
+import type { Client, Context } from "../context.ts";
+import { describeError } from "../exit-status.ts";
+import { untilStopped } from "../interruption.ts";
+import { printDone } from "../output.ts";
+import { commandOnLease } from "./one-lease.ts";
+
+/** --keep-alive renews at least this often, in ms, so that it also notices the end of a long lease soon. */
+const pauseMsMax = 60_000;
+
+export const leaseRenewCommand = commandOnLease(
+  {
+    name: "lease renew",
+    foreignNames: ["lease keep-alive", "lease keepalive", "lease refresh"],
+    summary: "Give a lease its whole time to live again",
+    flags: [{ name: "keep-alive", summary: "renew again and again, until Ctrl-C or the end of the lease" }],
+    details:
+      "A lease that has ended cannot be renewed. With --keep-alive, the command outlasts failures of the servers.",
+  },
+  async (context, { settings, flags }, leases, id) => {
+    const ttlMs = await leases.renew(id);
+    if (ttlMs === undefined) return false;
+    printDone(context, settings, "OK", { lease: id, ttlMs });
+    return !flags.has("keep-alive") || keepAlive(context, leases, id, ttlMs);
+  },
+);
+
+/** Resolves with true after Ctrl-C, and with false when the lease has ended. */
+function keepAlive(context: Context, leases: Client["leases"], id: string, ttlMs: number): Promise<boolean> {
+  return untilStopped(context, async (signal) => {
+    for (;;) {
+      try {
+        if ((await leases.renew(id, { signal })) === undefined) return;
+        await sleep(Math.min(ttlMs / 3, pauseMsMax), undefined, { signal });
+      } catch (error) {
+        if (!hasCode(error, "Deadline")) throw error;
+        context.stderr.write(`${describeError(error)}; trying again\n`);
+      }
+    }
+  });
+}

@@ -1,0 +1,31 @@
+import type { Command } from "../context.ts";
+import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
+
+export const lockCommand: Command = {
+  name: "lock",
+  foreignNames: ["flock", "mutex", "acquire"],
+  summary: "Run a command while holding a lock",
+  usage: "<name> -- <command>...",
+  argumentsMin: 1,
+  argumentsMax: 1,
+  runsProgram: true,
+  flags: lockFlags,
+  details: [
+    "Waits for the lock, runs the command without a shell, and releases the lock. Programs get the lock in the order in",
+    "which they asked. --timeout does not limit the wait. The command gets these environment variables:",
+    "",
+    "  KVRAFT_FENCE  the fencing token: a number that is greater for each later holder",
+    "  KVRAFT_KEY    the key of this holder; in a transaction, if created KEY = FENCE is true while the lock is held",
+    "  KVRAFT_LEASE  the lease of the lock, for put --lease",
+    "",
+    "When the lock is lost, the command and its child processes get SIGTERM. SIGKILL follows after a tenth of --ttl, at",
+    "most 5s. Ctrl-C and SIGTERM are passed on to the command. It can use stdin and stdout, but cannot open /dev/tty.",
+    "",
+    ...lockStatuses,
+  ].join("\n"),
+  examples: ["kvraft lock migration -- ./migrate.sh", "kvraft lock nightly --wait 0 -- make report"],
+  run: async (context, call) => {
+    const name = nameIn(call, lockCommand);
+    return runUnderLock(context, call, lockCommand, (client, options) => client.lock(name, options));
+  },
+};

@@ -1,0 +1,152 @@
+/** What `lock` and `elect` share: they acquire a lock, run a command while they hold it, and release it. */
+
+import { once } from "node:events";
+import { defaultLockTtlMs } from "../../client/client-limits.ts";
+import type { Lock, LockOptions } from "../../client/kv-client.ts";
+import { hasCode, KVError } from "../../client/kv-error.ts";
+import { trustedShare } from "../../client/lease/lease-state.ts";
+import { formatDuration } from "../../config/units.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { messageOf } from "../../lib/error.ts";
+import { usageError } from "../args.ts";
+import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
+import { describeError, exitStatus, Interruption } from "../exit-status.ts";
+import { durationWithUnit, parseTtl } from "../kv/lifetime-flags.ts";
+import { decodeArgument, encodeText } from "../output.ts";
+import { withClient } from "../with-client.ts";
+import { ProcessGroup } from "./process-group.ts";
+
+/** A command that has lost its lock gets at most this long, in ms, between SIGTERM and SIGKILL. */
+const graceMsMax = 5000;
+
+export const lockFlags: readonly Flag[] = [
+  {
+    name: "ttl",
+    value: "DURATION",
+    summary: `the next one waits this long for a holder that has died (default: ${formatDuration(defaultLockTtlMs)})`,
+  },
+  {
+    name: "wait",
+    value: "DURATION",
+    summary: "give up after this time; 0: do not wait (default: without end)",
+  },
+];
+
+export const lockStatuses = [
+  "Exit status: that of the command, or one of these with a line on stderr:",
+  "  1    another program still held the lock after --wait; the command did not run",
+  "  3    the servers did not answer; the command did not run",
+  "  5    the lock was lost while the command ran",
+  "  126  the command cannot be started",
+  "  127  the command was not found",
+];
+
+/** Returns the first argument: the name of a lock or an election. */
+export function nameIn({ positionals, settings }: Call, syntax: Syntax): Bytes {
+  if (positionals[0] === "") throw usageError(`${syntax.name} found an empty name`, syntax);
+  return decodeArgument(positionals[0]!, settings.encoding, "name");
+}
+
+/** Runs `command` while it holds the lock that `acquire` returns. Returns the exit status. */
+export function runUnderLock(
+  context: Context,
+  call: Call,
+  syntax: Syntax,
+  acquire: (client: Client, options: LockOptions) => Promise<Lock>,
+): Promise<number> {
+  const { program = [] } = call;
+  if (program.length === 0)
+    throw usageError(`${syntax.name} needs -- and then the command that it runs`, syntax);
+  const options = optionsIn(call, syntax);
+  return withClient(context, call.settings, async (client) => {
+    const lock = await awaitLock(context, (signal) => acquire(client, { ...options, signal }));
+    if (lock === undefined) return exitStatus.negative;
+    const { encoding } = call.settings;
+    const KVRAFT_KEY = encoding === "bytes" ? fromUtf8(lock.key) : encodeText(lock.key, encoding);
+    try {
+      return await runProgram(context, program, lock, {
+        KVRAFT_KEY,
+        KVRAFT_FENCE: `${lock.fence}`,
+        KVRAFT_LEASE: lock.lease.id,
+      });
+    } finally {
+      await release(context, lock);
+    }
+  });
+}
+
+function optionsIn({ flags }: Call, syntax: Syntax): LockOptions {
+  const [ttl, wait] = [flags.get("ttl"), flags.get("wait")];
+  const ttlMs = typeof ttl === "string" ? parseTtl(ttl, syntax) : undefined;
+  if (typeof wait !== "string") return { ttlMs };
+  const waitMs = wait === "0" ? 0 : durationWithUnit(wait);
+  if (waitMs !== undefined) return { ttlMs, waitMs };
+  throw usageError(
+    `--wait is ${JSON.stringify(wait)}, must be 0 or a duration with its unit, like 5s`,
+    syntax,
+  );
+}
+
+/** Returns undefined when the time of --wait has passed. After Ctrl-C it leaves the queue and throws an Interruption. */
+async function awaitLock(
+  context: Context,
+  acquire: (signal: AbortSignal) => Promise<Lock>,
+): Promise<Lock | undefined> {
+  const stop = new AbortController();
+  const forget = context.onInterrupt((status) => stop.abort(new Interruption(status)));
+  try {
+    return await acquire(stop.signal);
+  } catch (error) {
+    stop.signal.throwIfAborted();
+    // Status 5 would say that the command has run. A key that may be left in the queue ends with its lease.
+    if (error instanceof KVError && error.outcome === "unknown")
+      throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
+    if (!hasCode(error, "Locked")) throw error;
+    context.stderr.write(`${describeError(error)}\n`);
+    return undefined;
+  } finally {
+    forget();
+  }
+}
+
+async function runProgram(
+  { stderr }: Context,
+  program: readonly string[],
+  lock: Lock,
+  variables: Record<string, string>,
+): Promise<number> {
+  const name = JSON.stringify(program[0]);
+  let group: ProcessGroup;
+  try {
+    group = new ProcessGroup(program, variables);
+  } catch (error) {
+    const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+    const why = isMissing
+      ? "there is no such program; for a line of the shell, write sh -c 'LINE'"
+      : messageOf(error);
+    stderr.write(`kvraft: Cannot start ${name}: ${why}\n`);
+    return isMissing ? exitStatus.notFound : exitStatus.cannotStart;
+  }
+  try {
+    const { signal } = lock;
+    if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
+    if (!lock.signal.aborted) return await group.exited;
+    stderr.write(`kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}\n`);
+    // A holder that cannot reach the servers must have stopped when they give the lock to the next one.
+    await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
+    return exitStatus.unknown;
+  } finally {
+    group.close();
+  }
+}
+
+/** A failed release does not change the exit status, because the command has run. */
+async function release({ stderr }: Context, lock: Lock): Promise<void> {
+  try {
+    await lock.release();
+  } catch (error) {
+    stderr.write(
+      `${describeError(error)}; the lock ends by itself after ${formatDuration(lock.lease.ttlMs)}\n`,
+    );
+  }
+}

@@ -1,0 +1,69 @@
+import { ttlMsMax, ttlMsMin } from "../kv/state-limits.ts";
+import type { PutOperation } from "../kv/transaction/transaction.ts";
+import { shown } from "./given-options.ts";
+
+/** A lease, or its id: 16 hexadecimal digits. */
+export type GivenLease = string | { readonly id: string };
+
+/**
+ * How long a key lives. Without these options it lives until a program deletes it, also if it had a time to live or a
+ * lease before. The value "keep" leaves the present one unchanged. A key with both ends with the earlier one.
+ */
+export interface GivenLifetime {
+  /** The servers delete the key after this time, in ms: from 10 ms to 10 years. */
+  readonly ttlMs?: number | "keep" | undefined;
+  /**
+   * The servers delete the key at this time, in ms since 1970. A time in the past deletes the key at once. Give either
+   * this option or `ttlMs`.
+   */
+  readonly expires?: number | undefined;
+  /** The servers delete the key when this lease ends. If it has ended already, the write fails with `ErrNoLease`. */
+  readonly lease?: GivenLease | undefined;
+}
+
+/** The fields of a put that say how long its key lives. */
+export type PutLifetime = Pick<PutOperation, "lease" | "expiry">;
+
+/** The latest `expires`: the end of the year 9999. JSON shows a year with four digits. */
+export const expiresMsMax = Date.UTC(10_000) - 1;
+
+export function givesLifetime({ ttlMs, expires, lease }: GivenLifetime): boolean {
+  return ttlMs !== undefined || expires !== undefined || lease !== undefined;
+}
+
+/** Returns the options as fields of a put. Throws TypeError when one is not valid. */
+export function lifetimeOf({ ttlMs, expires, lease }: GivenLifetime): PutLifetime {
+  if (ttlMs !== undefined && expires !== undefined)
+    throw new TypeError("Cannot use ttlMs and expires together: give only one of them");
+  return {
+    ...(lease !== undefined && { lease: lease === "keep" ? lease : leaseIdOf(lease) }),
+    ...(ttlMs !== undefined && { expiry: ttlMs === "keep" ? ttlMs : { ttlMs: checkTtl(ttlMs) } }),
+    ...(expires !== undefined && { expiry: { atMs: checkExpires(expires) } }),
+  };
+}
+
+export function checkTtl(given: number): number {
+  if (Number.isInteger(given) && given >= ttlMsMin && given <= ttlMsMax) return given;
+  throw new TypeError(
+    `Cannot use ${shown(given)} as ttlMs: wanted a whole number from ${ttlMsMin} to ${ttlMsMax} (10 years)`,
+  );
+}
+
+function checkExpires(given: number): number {
+  if (Number.isInteger(given) && given > 0 && given <= expiresMsMax) return given;
+  throw new TypeError(`Cannot use ${shown(given)} as expires: wanted whole milliseconds since 1970`);
+}
+
+/** Whether the text has 16 hexadecimal digits. 16 zeros stand for "no lease", so they are no id. */
+export function isLeaseId(text: string): boolean {
+  return /^(?!0{16})[0-9a-f]{16}$/i.test(text);
+}
+
+/** Returns the id of a lease. Throws TypeError when `given` is neither a lease nor an id. */
+export function leaseIdOf(given: GivenLease): string {
+  const id = typeof given === "string" ? given : given?.id;
+  if (typeof id === "string" && isLeaseId(id)) return id.toLowerCase();
+  throw new TypeError(
+    `Cannot use ${shown(given)} as a lease: wanted a lease, or its id of 16 hexadecimal digits that are not all 0`,
+  );
+}

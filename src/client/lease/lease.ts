@@ -1,0 +1,50 @@
+import type { CallOptions } from "../call-options.ts";
+import { ignoreKVError } from "../kv-error.ts";
+import type { LeaseState } from "./lease-state.ts";
+import type { Leases } from "./leases.ts";
+
+/**
+ * A lease that its client renews. Keys that were put with `{lease}` live as long as the lease. When the process dies or
+ * cannot reach the cluster, the servers delete these keys after the time to live. `await using` revokes the lease.
+ */
+export class Lease {
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  readonly ttlMs: number;
+  readonly #state: LeaseState;
+  readonly #leases: Leases;
+
+  constructor(state: LeaseState, leases: Leases) {
+    this.id = state.id;
+    this.ttlMs = state.ttlMs;
+    this.#state = state;
+    this.#leases = leases;
+  }
+
+  /**
+   * Is aborted when the program cannot rely on the lease any more. The client does not renew the lease after that. The
+   * reason is a KVError with one of these codes:
+   *
+   * - `LeaseLost`: no renewal was confirmed for nine tenths of the time to live, so the servers may soon end the lease.
+   *   Or a renewal has found that somebody has revoked the lease.
+   * - `Released`: the program has called `revoke`.
+   * - `Closed`: the client was closed.
+   */
+  get lost(): AbortSignal {
+    return this.#state.lost;
+  }
+
+  /**
+   * Ends the lease, and deletes its keys at one revision. A lease that has ended already is no error. Rejects with a
+   * KVError when the servers do not answer; then the lease ends after its time to live.
+   */
+  async revoke(options: CallOptions = {}): Promise<void> {
+    this.#state.end("Released", "the program has given it up");
+    await this.#leases.revoke(this.id, options);
+  }
+
+  /** Revokes the lease. Does not reject when the servers do not answer, because the lease then ends by itself. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.revoke().catch(ignoreKVError);
+  }
+}

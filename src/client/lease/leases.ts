@@ -1,0 +1,100 @@
+import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "../../kv/lease/lease-read.ts";
+import { type Bytes, copyBytes } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { CallOptions } from "../call-options.ts";
+import { changeOf } from "../change.ts";
+import type { ClientCore } from "../client-core.ts";
+import { readRevision, transactionOf } from "../compound-writes.ts";
+import { checkTtl, type GivenLease, leaseIdOf } from "../given-lifetime.ts";
+import { hasCode } from "../kv-error.ts";
+import { RangeReads } from "../range-reads.ts";
+import { readRecords } from "../scanned-record.ts";
+import { renew } from "./renewals.ts";
+
+export interface LeaseOptions extends CallOptions {
+  /** The lease ends when nobody has renewed it for this time, in ms: from 10 ms to 10 years. */
+  readonly ttlMs: number;
+}
+
+export interface GrantOptions extends LeaseOptions {
+  /** The id of the new lease: 16 hexadecimal digits. Default: a random one. */
+  readonly id?: string | undefined;
+}
+
+/** Single requests about the leases of all programs. Each call rejects with a KVError when the servers do not answer. */
+export class Leases {
+  readonly #core: ClientCore;
+  readonly #ranges: RangeReads;
+
+  constructor(core: ClientCore) {
+    this.#core = core;
+    this.#ranges = new RangeReads(core.reads, core.timeoutMs);
+  }
+
+  /**
+   * Makes a lease, and returns its id. The client does not renew this lease: `client.lease` makes one that it renews.
+   * The code `ErrLeaseExists` says that the given id is in use.
+   */
+  async grant(options: GrantOptions): Promise<string> {
+    const ttlMs = checkTtl(options?.ttlMs);
+    const lease = options.id === undefined ? newLeaseId(this.#core) : leaseIdOf(options.id);
+    const change = changeOf(transactionOf([], [{ type: "grant", lease, ttlMs }]));
+    await this.#core.send("grant the lease", change, readRevision, options);
+    return lease;
+  }
+
+  /** Gives a lease its whole time to live again, and returns that time in ms. Returns undefined for a missing lease. */
+  async renew(lease: GivenLease, options: CallOptions = {}): Promise<number | undefined> {
+    const [ttlMs] = (await renew(this.#core, [leaseIdOf(lease)], options)).ttlsMs;
+    return ttlMs === 0 ? undefined : ttlMs;
+  }
+
+  /** Ends a lease, and deletes its keys at one revision. Resolves with false when the lease does not exist. */
+  async revoke(lease: GivenLease, options: CallOptions = {}): Promise<boolean> {
+    const change = changeOf(transactionOf([], [{ type: "revoke", lease: leaseIdOf(lease) }]));
+    try {
+      return await this.#core.send("revoke the lease", change, () => true, options);
+    } catch (error) {
+      if (hasCode(error, "ErrNoLease")) return false;
+      throw error;
+    }
+  }
+
+  /** Yields all leases in the order of their ids. A lease that begins or ends during the loop may be left out. */
+  async *list(options: CallOptions = {}): AsyncGenerator<ListedLease, undefined> {
+    for await (const page of this.#ranges.pagesOf(
+      { name: "list the leases", decode: readLeases },
+      leasesRead(),
+      options,
+    ))
+      yield* page.rows;
+  }
+
+  /** Returns the remaining time and the keys of a lease, or undefined when the lease does not exist. */
+  async show(
+    lease: GivenLease,
+    options: CallOptions = {},
+  ): Promise<(ListedLease & { readonly keys: readonly Bytes[] }) | undefined> {
+    const [id, name] = [leaseIdOf(lease), "show the lease"];
+    const keys: Bytes[] = [];
+    const decode = (payload: ByteReader) => readRecords(payload, "keys");
+    for await (const page of this.#ranges.pagesOf({ name, decode }, leaseKeysRead(id), options))
+      for (const { key } of page.rows) keys.push(key);
+    for await (const page of this.#ranges.pagesOf({ name, decode: readLeases }, leasesRead(id), options))
+      for (const status of page.rows) if (status.id === id) return { ...status, keyCount: keys.length, keys };
+    return undefined;
+  }
+}
+
+function readLeases(payload: ByteReader) {
+  const { leases, next } = decodeLeasePage(payload);
+  return { revision: 0, rows: leases, count: leases.length, next: next && copyBytes(next) };
+}
+
+/** Returns a random id: the FNV-1a hash of a new name. So a simulation that chooses the names also chooses the ids. */
+export function newLeaseId({ newName }: ClientCore): string {
+  let hash = 0xcbf29ce484222325n;
+  for (const character of newName())
+    hash = BigInt.asUintN(64, (hash ^ BigInt(character.charCodeAt(0))) * 0x100000001b3n);
+  return (hash === 0n ? 1n : hash).toString(16).padStart(16, "0");
+}

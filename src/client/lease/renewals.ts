@@ -1,0 +1,129 @@
+import type { Timer } from "../../env/clock.ts";
+import { renewCommand } from "../../kv/command.ts";
+import { renewalsMax } from "../../kv/state-limits.ts";
+import { method } from "../../rpc/method.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { attemptTimeoutMs } from "../client-limits.ts";
+import { KVError } from "../kv-error.ts";
+import type { LeaseState } from "./lease-state.ts";
+
+/** Leases with a similar time to live. The client renews all of them at the same moments. */
+interface Group {
+  readonly periodMs: number;
+  readonly leases: Set<LeaseState>;
+  dueMs: number;
+  timer: Timer | undefined;
+}
+
+/** Renews the leases of one client until they are lost. One request renews up to `renewalsMax` leases. */
+export class Renewals {
+  readonly #core: ClientCore;
+  /** The groups by their periods. No group is empty. */
+  readonly #groups = new Map<number, Group>();
+
+  constructor(core: ClientCore) {
+    this.#core = core;
+  }
+
+  add(lease: LeaseState): void {
+    const { lost } = lease;
+    if (lost.aborted) return;
+    const periodMs = periodOf(lease.ttlMs);
+    const group = this.#groups.get(periodMs) ?? {
+      periodMs,
+      leases: new Set(),
+      dueMs: Infinity,
+      timer: undefined,
+    };
+    this.#groups.set(periodMs, group);
+    group.leases.add(lease);
+    lost.addEventListener("abort", () => this.#remove(group, lease));
+    // After a slow grant the renewal is due at once. It still waits a little, so that many such leases share it.
+    const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
+    if (dueMs < group.dueMs) this.#schedule(group, dueMs);
+  }
+
+  close(): void {
+    for (const { leases } of this.#groups.values())
+      for (const lease of leases) lease.end("Closed", "the client was closed");
+  }
+
+  #remove(group: Group, lease: LeaseState): void {
+    group.leases.delete(lease);
+    if (group.leases.size > 0) return;
+    group.timer?.cancel();
+    this.#groups.delete(group.periodMs);
+  }
+
+  #schedule(group: Group, dueMs: number): void {
+    const { clock } = this.#core.env;
+    group.timer?.cancel();
+    group.dueMs = dueMs;
+    group.timer = clock.after(Math.max(0, dueMs - clock.monotonicMs()), () => {
+      this.#schedule(group, clock.monotonicMs() + group.periodMs);
+      const due = [...group.leases].filter((lease) => !lease.isRenewing && !lease.lost.aborted);
+      for (let at = 0; at < due.length; at += renewalsMax) void this.#renew(due.slice(at, at + renewalsMax));
+    });
+  }
+
+  async #renew(leases: readonly LeaseState[]): Promise<void> {
+    for (const lease of leases) lease.isRenewing = true;
+    try {
+      const timeoutMs = Math.max(attemptTimeoutMs, leases[0]!.ttlMs);
+      const { ttlsMs, sentMs } = await renew(
+        this.#core,
+        leases.map(({ id }) => id),
+        { timeoutMs },
+      );
+      for (const [at, lease] of leases.entries()) {
+        if (lease.lost.aborted) continue;
+        if (ttlsMs[at] === lease.ttlMs) lease.sentMs = sentMs;
+        else lease.end("LeaseLost", "it was revoked or has expired");
+      }
+    } catch (error) {
+      // The next period brings another attempt. Each lease notices by itself when its time is up.
+      if (!(error instanceof KVError)) throw error;
+    } finally {
+      for (const lease of leases) lease.isRenewing = false;
+    }
+  }
+}
+
+/**
+ * Renews leases once. Returns the time to live of each one, or 0 for a lease that has ended. `sentMs` is the time at which
+ * the answered attempt was sent. A renewal may be repeated, so it does not wait in the queue of writes.
+ */
+export async function renew(
+  core: ClientCore,
+  ids: readonly string[],
+  options: CallOptions,
+): Promise<{ readonly ttlsMs: readonly number[]; readonly sentMs: number }> {
+  const command = renewCommand(ids);
+  let sentMs = 0;
+  const { payload } = await core.calls.call(
+    {
+      name: "renew the lease",
+      method: method.propose,
+      write: (body) => {
+        sentMs = core.env.clock.monotonicMs();
+        body.raw(command);
+      },
+      read: (answer) => ids.map(() => answer.varint()),
+      attemptMs: attemptTimeoutMs,
+      isChange: true,
+    },
+    timeoutOf(options, core.timeoutMs),
+    options.signal,
+  );
+  return { ttlsMs: payload, sentMs };
+}
+
+/**
+ * Returns the time between two renewals: a third of the time to live, rounded down by at most a fifth. So leases with
+ * many different times to live form few groups.
+ */
+function periodOf(ttlMs: number): number {
+  const stepMs = 2 ** (Math.floor(Math.log2(ttlMs / 3)) - 2);
+  return Math.floor(ttlMs / 3 / stepMs) * stepMs;
+}

@@ -1,0 +1,201 @@
+import { rangeOfPrefix } from "../../kv/key-range.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
+import { changeOf } from "../change.ts";
+import type { ClientCore } from "../client-core.ts";
+import { defaultLockTtlMs } from "../client-limits.ts";
+import { putOf, transactionOf } from "../compound-writes.ts";
+import { shown } from "../given-options.ts";
+import { KVError } from "../kv-error.ts";
+import type { OwnLease, OwnLeases } from "../lease/own-leases.ts";
+import { Lock } from "./lock.ts";
+import { isTemporary, type LockQueue } from "./lock-queue.ts";
+
+export interface LockOptions extends CallOptions {
+  /** When the holder dies or cannot reach the cluster, the lock is free after this time, in ms. Default: 10,000. */
+  readonly ttlMs?: number | undefined;
+  /**
+   * How long the call waits for other holders, in ms. With 0 it takes only a free lock. Default: `timeoutMs` if this
+   * call names one, and otherwise without end.
+   */
+  readonly waitMs?: number | undefined;
+}
+
+/** A holder begins to watch its own key after this time, in ms. So a lock that is held briefly needs no watch. */
+const unwatchedMs = 100;
+
+/** The key of this client in the queue. */
+interface Place extends OwnLease {
+  readonly key: Bytes;
+  readonly fence: number;
+}
+
+/** One call that acquires a lock: it joins the queue of the lock, and waits until all earlier keys are gone. */
+export class Acquisition {
+  readonly #core: ClientCore;
+  readonly #leases: OwnLeases;
+  readonly #queue: LockQueue;
+  readonly #options: LockOptions;
+  readonly #waitMs: number;
+  readonly #deadlineMs: number;
+  /** The action, for errors. */
+  readonly #name: string;
+  /** Whether the call has seen another holder. From then on it outlasts failures of the cluster, up to `waitMs`. */
+  #isWaiting = false;
+
+  constructor(core: ClientCore, leases: OwnLeases, queue: LockQueue, options: LockOptions) {
+    this.#core = core;
+    this.#leases = leases;
+    this.#queue = queue;
+    this.#options = options;
+    this.#waitMs = options.waitMs ?? timeoutOf(options, Infinity);
+    if (typeof this.#waitMs !== "number" || !(this.#waitMs >= 0))
+      throw new TypeError(`Cannot use ${shown(options.waitMs)} as waitMs: wanted a number from 0`);
+    this.#deadlineMs = core.env.clock.monotonicMs() + this.#waitMs;
+    this.#name = `acquire ${JSON.stringify(fromUtf8(queue.name))}`;
+  }
+
+  /** Resolves with the lock. A call that loses its lease or its key while it waits joins the queue again, at its end. */
+  async run(value: Bytes): Promise<Lock> {
+    for (;;) {
+      const lock = await this.#tryOnce(value);
+      if (lock !== undefined) return lock;
+      if (this.#leftMs() <= 0) throw this.#tooLate();
+    }
+  }
+
+  async #tryOnce(value: Bytes): Promise<Lock | undefined> {
+    const place = await this.#step(undefined, (options) => this.#join(value, options));
+    if (place === undefined) return undefined;
+    let lock: Lock | undefined;
+    try {
+      const revision = place.isAlone ? place.fence : await this.#awaitTurn(place);
+      // The answer may be old, for example after a pause of this process. It still holds if the lease still lives.
+      if (revision !== undefined && !place.lease.lost.aborted) lock = this.#hold(place, revision);
+      return lock;
+    } finally {
+      if (lock === undefined) {
+        place.state.end("Released", "the lock was not acquired");
+        await this.#leases.abandon(place.lease.id);
+      }
+    }
+  }
+
+  /**
+   * Grants the lease and puts the key in one transaction. Its result does not contain the queue, because the servers keep
+   * only small results for a repeated request.
+   */
+  async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
+    const { ttlMs = defaultLockTtlMs } = this.#options;
+    const isEmpty = {
+      subject: "created",
+      relation: "equal",
+      keys: rangeOfPrefix(this.#queue.prefix),
+      operand: 0,
+    } as const;
+    const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, (lease, rest) => {
+      const key = this.#queue.keyOf(lease);
+      const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
+      const read = (payload: ByteReader, { revision }: AnswerHead) => ({
+        key,
+        fence: revision,
+        isAlone: payload.u8() === 1,
+      });
+      return this.#core.send(
+        this.#name,
+        changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }),
+        read,
+        rest,
+      );
+    });
+    return { ...own, ...result };
+  }
+
+  /**
+   * Returns a revision at which the key was the first one of the queue, or undefined when the place is lost. The client
+   * watches only the key before its own, so a release wakes one client.
+   */
+  async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
+    while (!lease.lost.aborted) {
+      const queue = await this.#step(lease.lost, (options) => this.#queue.read(options));
+      if (queue === undefined) continue;
+      const { records, revision } = queue;
+      const at = records.findIndex(({ created }) => created === fence);
+      if (at <= 0) return at === 0 ? revision : undefined;
+      this.#isWaiting = true;
+      // The program before this one may give up while an earlier one holds the lock. So the loop reads the queue again.
+      await this.#step(lease.lost, ({ signal }) =>
+        this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
+      );
+    }
+    return undefined;
+  }
+
+  /**
+   * Runs one request. It ends early when the program aborts the call, when `lost` is aborted, or when `waitMs` has
+   * passed. Returns undefined after a failure that the call outlasts.
+   */
+  async #step<T>(
+    lost: AbortSignal | undefined,
+    request: (options: Required<CallOptions>) => Promise<T>,
+  ): Promise<T | undefined> {
+    const leftMs = this.#isWaiting ? this.#leftMs() : Infinity;
+    if (leftMs <= 0) throw this.#tooLate();
+    const { signal } = this.#options;
+    const timeoutMs = timeoutOf(this.#options, this.#core.timeoutMs);
+    const stop = new AbortController();
+    const abort = () => stop.abort();
+    const timer = leftMs === Infinity ? undefined : this.#core.env.clock.after(leftMs, abort);
+    for (const each of [signal, lost]) each?.addEventListener("abort", abort);
+    if (signal?.aborted || lost?.aborted) abort();
+    try {
+      return await request({ timeoutMs, signal: stop.signal });
+    } catch (error) {
+      if (signal?.aborted)
+        throw new KVError("not-done", "Aborted", `Cannot ${this.#name}: the call was aborted`);
+      this.#core.checkOpen(this.#name);
+      if (stop.signal.aborted || (this.#isWaiting && isTemporary(error))) return undefined;
+      throw error;
+    } finally {
+      timer?.cancel();
+      for (const each of [signal, lost]) each?.removeEventListener("abort", abort);
+    }
+  }
+
+  #hold(place: Place, revision: number): Lock {
+    const { lost } = place.lease;
+    const timer = this.#core.env.clock.after(unwatchedMs, () => void this.#watchOwnKey(place, revision));
+    lost.addEventListener("abort", () => timer.cancel());
+    return new Lock(place);
+  }
+
+  /** Reports the loss of the lock when somebody deletes its key or revokes its lease. The key existed at `revision`. */
+  async #watchOwnKey({ key, fence, state }: Place, revision: number): Promise<void> {
+    const signal = state.lost;
+    for (let isFirst = true; !signal.aborted; isFirst = false) {
+      try {
+        const queue = isFirst ? undefined : await this.#queue.read({ signal });
+        if (queue === undefined || queue.records[0]?.created === fence)
+          await this.#queue.awaitDeletion(key, queue?.revision ?? revision, signal);
+        state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
+      } catch (error) {
+        if (!(error instanceof KVError)) throw error;
+        // When the servers refuse the watch, the lock is still held. The renewals notice the end of its lease.
+        if (!isTemporary(error)) return;
+      }
+    }
+  }
+
+  #leftMs(): number {
+    return this.#deadlineMs - this.#core.env.clock.monotonicMs();
+  }
+
+  #tooLate(): KVError {
+    const text = `Cannot ${this.#name}${this.#waitMs === 0 ? "" : ` within ${this.#waitMs} ms`}`;
+    return this.#isWaiting
+      ? new KVError("not-done", "Locked", `${text}: another program holds it`)
+      : new KVError("not-done", "Deadline", `${text}: its lease was lost before the servers answered`);
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * The queue of a lock or an election. Each program that holds the lock or waits for it has one key with its own lease:
+ *
+ *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
+ *
+ * The keys stand in the order of the revisions at which they were created. The first one holds the lock.
+ */
+import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import type { CallOptions } from "../call-options.ts";
+import type { GivenBytes } from "../given-bytes.ts";
+import { isLeaseId } from "../given-lifetime.ts";
+import { keyOf } from "../given-range.ts";
+import type { KeyClient } from "../key-client.ts";
+import { hasCode } from "../kv-error.ts";
+import type { ScannedRecord } from "../scanned-record.ts";
+import type { Watch } from "../watch/open-watch.ts";
+import type { WatchOptions } from "../watch/watch-options.ts";
+
+export type QueueClient = Pick<KeyClient, "scan"> & { watch(options: WatchOptions): Watch };
+
+export class LockQueue {
+  readonly name: Bytes;
+  readonly prefix: Bytes;
+  readonly #client: QueueClient;
+
+  /** Throws TypeError for an empty name, which is most often a variable that was not set. */
+  constructor(client: QueueClient, name: GivenBytes) {
+    this.#client = client;
+    this.name = keyOf(name);
+    if (this.name.length === 0) throw new TypeError("Cannot use an empty name for a lock or an election");
+    this.prefix = concatBytes([this.name, toUtf8("/")]);
+  }
+
+  keyOf(leaseId: string): Bytes {
+    return concatBytes([this.prefix, toUtf8(leaseId)]);
+  }
+
+  /**
+   * Whether a key with the prefix belongs to this queue. The keys of the lock "a/b" do not belong to the lock "a". Only
+   * the key counts, not its lease: `whileHeld` also accepts a holder whose key somebody has overwritten.
+   */
+  has(key: Bytes): boolean {
+    return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
+  }
+
+  /** Returns the keys of the queue, the holder first, and the revision at which they were read. */
+  async read(options: CallOptions): Promise<{ records: ScannedRecord[]; revision: number }> {
+    const scan = this.#client.scan({ ...options, prefix: this.prefix });
+    const records: ScannedRecord[] = [];
+    for await (const record of scan) if (this.has(record.key)) records.push(record);
+    return { records: records.sort((a, b) => a.created - b.created), revision: scan.revision! };
+  }
+
+  /** Resolves when `key` is deleted after `revision`, also if this has happened already. */
+  async awaitDeletion(key: Bytes, revision: number, signal: AbortSignal): Promise<void> {
+    for await (const _ of this.#client.watch({
+      key,
+      from: revision + 1,
+      types: ["delete", "expired"],
+      signal,
+    }))
+      return;
+  }
+
+  /**
+   * Yields the first key of the queue, or undefined for an empty queue: at once, and then after each change of it. When
+   * the servers have compacted the changes that it needs, it goes on with the present state.
+   */
+  async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
+    let told: { readonly first: ScannedRecord | undefined } | undefined;
+    for (;;) {
+      try {
+        for await (const first of this.#firstKeys(options)) {
+          if (
+            told !== undefined &&
+            told.first?.created === first?.created &&
+            told.first?.modified === first?.modified
+          )
+            continue;
+          told = { first };
+          yield first;
+        }
+      } catch (error) {
+        if (told === undefined || !isTemporary(error)) throw error;
+      }
+    }
+  }
+
+  /** Yields the first key now, and after each revision that changes a key with the prefix. */
+  async *#firstKeys(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
+    const { records, revision } = await this.read(options);
+    yield records[0];
+    // A Map keeps the order of insertion, and a new key is always the last one of the queue.
+    const queue = new Map(records.map((record) => [record.keyText, record]));
+    for await (const { events } of this.#client.watch({
+      ...options,
+      prefix: this.prefix,
+      from: revision + 1,
+    })) {
+      for (const { key, keyText, record } of events) {
+        if (record?.created !== queue.get(keyText)?.created) queue.delete(keyText);
+        if (record !== undefined && this.has(key)) queue.set(keyText, record);
+      }
+      yield queue.values().next().value;
+    }
+  }
+}
+
+/** Whether a step of a long wait may succeed when the client reads the queue again. */
+export function isTemporary(error: unknown): boolean {
+  return hasCode(error, "Deadline") || hasCode(error, "ErrCompacted") || hasCode(error, "ErrSessionEnded");
+}

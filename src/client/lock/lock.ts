@@ -1,0 +1,64 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import type { CallOptions, HeldLock } from "../call-options.ts";
+import type { GivenBytes } from "../given-bytes.ts";
+import type { KeyClient } from "../key-client.ts";
+import type { Lease } from "../lease/lease.ts";
+
+/**
+ * A lock that this program has acquired. `await using` releases it.
+ *
+ * A process can stand still at any moment, and lose the lock before it can notice. So protect each write: with
+ * `{whileHeld: lock}` in kvraft, and with `fence` in other systems.
+ */
+export class Lock implements HeldLock {
+  /** The key of this holder: the name of the lock, "/" and the id of the lease. */
+  readonly key: Bytes;
+  /**
+   * The fencing token: the revision at which `key` was created. Each later holder has a greater one. Send it with each
+   * request to another system, and let that system refuse a token below the greatest one that it has seen.
+   */
+  readonly fence: number;
+  /** The lease of the lock. Keys that were put with this lease are deleted when the lock is released or expires. */
+  readonly lease: Lease;
+
+  constructor({ key, fence, lease }: Pick<Lock, "key" | "fence" | "lease">) {
+    this.key = key;
+    this.fence = fence;
+    this.lease = lease;
+  }
+
+  /**
+   * Is aborted when the lock is released or lost, also when somebody deletes its key. `Lease.lost` lists the reasons.
+   */
+  get signal(): AbortSignal {
+    return this.lease.lost;
+  }
+
+  /**
+   * Passes the lock to the next program that waits. A lock that was lost or released is no error. Rejects with a KVError
+   * when the servers do not answer; then the lock ends after its time to live.
+   */
+  release(options: CallOptions = {}): Promise<void> {
+    return this.lease.revoke(options);
+  }
+
+  /** Releases the lock. Does not reject when the servers do not answer, because the lock then ends by itself. */
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.lease[Symbol.asyncDispose]();
+  }
+}
+
+/** An election that this program has won: a lock with a value that other programs can observe. `release` resigns. */
+export class Leadership extends Lock {
+  readonly #client: KeyClient;
+
+  constructor(lock: Lock, client: KeyClient) {
+    super(lock);
+    this.#client = client;
+  }
+
+  /** Changes the value without a new election. Rejects as `put` does, with `LockLost` if this leadership has ended. */
+  async proclaim(value: GivenBytes, options: CallOptions = {}): Promise<void> {
+    await this.#client.put(this.key, value, { ...options, lease: this.lease, whileHeld: this });
+  }
+}

@@ -1,0 +1,163 @@
+import { afterAll, beforeAll, expect, test } from "bun:test";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { KVClient } from "kvraft";
+import { binary, cleanEnvironment } from "./binary.ts";
+import { Cluster } from "./cluster.ts";
+import { cleanUp, track } from "./processes.ts";
+import { until } from "./wait.ts";
+
+// Goal: `kvraft lock` and `kvraft elect` run a command only while they hold the lock, whatever happens to the processes.
+
+let cluster: Cluster;
+let client: KVClient;
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1 });
+  client = cluster.client({ timeoutMs: 20_000 });
+});
+afterAll(cleanUp);
+
+/** Starts the binary. `ended` resolves when it and all processes that share its stdout are gone. */
+function start(...args: string[]) {
+  const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints, kvraft: binary });
+  const child = track(Bun.spawn([binary, ...args], { env, stdin: "pipe", stdout: "pipe", stderr: "pipe" }));
+  let stdout = "";
+  const ended = (async () => {
+    for await (const chunk of child.stdout) stdout += Buffer.from(chunk);
+    return { stdout, stderr: await child.stderr.text(), code: await child.exited };
+  })();
+  return {
+    child,
+    ended,
+    printed: (text: string) => until(`the output ${text}`, () => stdout.includes(text)),
+  };
+}
+
+const queued = (name: string, count: number) =>
+  until(`${count} keys of ${name}`, async () => (await client.count({ prefix: `${name}/` })) === count);
+
+test("commands under one lock run one after the other, with rising fencing tokens", async () => {
+  const file = join(cluster.folder, "fences");
+  const script = `echo $KVRAFT_FENCE >> ${file}; sleep 0.05; echo $KVRAFT_FENCE >> ${file}`;
+  await Promise.all([1, 2, 3, 4].map(() => start("lock", "turns", "--", "sh", "-c", script).ended));
+  const fences = readFileSync(file, "utf8").trim().split("\n").map(Number);
+  expect([new Set(fences).size, fences]).toEqual([4, fences.toSorted((a, b) => a - b)]);
+});
+
+test("the command gets stdin and its own flags, and its exit status is returned", async () => {
+  const run = (script: string) =>
+    cluster.cli(["lock", "status", "--", "sh", "-c", script, "--help"], { stdin: "in" });
+  expect(await run("cat; echo $0; exit 42")).toMatchObject({ code: 42, stdout: "in--help\n", stderr: "" });
+  expect((await run("kill -9 $$")).code).toBe(137);
+});
+
+test("a command that cannot start ends with 126 or 127, and the lock is released", async () => {
+  const file = join(cluster.folder, "not-executable");
+  writeFileSync(file, "");
+  for (const [command, code] of [
+    ["no-such-program", 127],
+    [file, 126],
+    [cluster.folder, 126],
+  ] as const)
+    expect(await start("lock", "start", "--", command).ended).toMatchObject({
+      code,
+      stderr: expect.stringContaining(`Cannot start "${command}"`),
+    });
+  expect(await client.count({ prefix: "start/" })).toBe(0);
+});
+
+test("--wait and Ctrl-C end the wait, leave the queue, and run nothing", async () => {
+  await using _ = await client.lock("taken");
+  for (const wait of ["0", "50ms"])
+    expect(await start("lock", "taken", "--wait", wait, "--", "echo").ended).toEqual({
+      code: 1,
+      stdout: "",
+      stderr: expect.stringContaining("another program holds it"),
+    });
+  const waiter = start("lock", "taken", "--ttl", "1h", "--", "echo");
+  await queued("taken", 2);
+  waiter.child.kill("SIGINT");
+  expect(await waiter.ended).toMatchObject({ code: 130, stdout: "" });
+  await queued("taken", 1);
+});
+
+test("after a revocation the command gets SIGTERM, and a child that ignores it gets SIGKILL", async () => {
+  const script =
+    "trap 'echo stopping; exit' TERM; (trap '' TERM; echo running; sleep 30; echo survived) & wait";
+  const holder = start("lock", "revoked", "--", "sh", "-c", script);
+  await holder.printed("running");
+  await client.leases.revoke((await client.leaderOf("revoked"))!.lease!);
+  expect(await holder.ended).toEqual({
+    code: 5,
+    stdout: "running\nstopping\n",
+    stderr: expect.stringContaining("The lock was lost"),
+  });
+});
+
+test("SIGTERM is passed on, and the lock is held until the command has ended", async () => {
+  const script = "trap 'echo stopping; read line; exit 7' TERM; (echo running; exec sleep 30) & wait";
+  const holder = start("lock", "term", "--", "sh", "-c", script);
+  await holder.printed("running");
+  holder.child.kill("SIGTERM");
+  await holder.printed("stopping");
+  expect(await client.leaderOf("term")).toBeDefined();
+  await holder.child.stdin.end();
+  expect((await holder.ended).code).toBe(7);
+  expect(await client.leaderOf("term")).toBeUndefined();
+});
+
+test("kill -9 of kvraft lock also ends its command", async () => {
+  const script = "trap 'echo ready' WINCH; echo running; sleep 30 & wait; wait; echo survived";
+  const holder = start("lock", "killed", "--", "sh", "-c", script);
+  await holder.printed("running");
+  // When kvraft passes a signal on, it has finished the start of the command.
+  holder.child.kill("SIGWINCH");
+  await holder.printed("ready");
+  holder.child.kill("SIGKILL");
+  expect((await holder.ended).stdout).toBe("running\nready\n");
+});
+
+test("a holder that stands still loses the lock, and its fencing token stops its write", async () => {
+  const write = `printf 'if created %s = %s\\nput guarded 1\\n' $KVRAFT_KEY $KVRAFT_FENCE | $kvraft txn`;
+  const holder = start(
+    "lock",
+    "paused",
+    "--ttl",
+    "2s",
+    "--",
+    "sh",
+    "-c",
+    `echo running; read line; ${write}; echo status $?`,
+  );
+  await holder.printed("running");
+  holder.child.kill("SIGSTOP");
+  expect(await start("lock", "paused", "--", "sh", "-c", write).ended).toEqual({
+    code: 0,
+    stdout: "OK\n",
+    stderr: "",
+  });
+  await holder.child.stdin.end();
+  await holder.printed("status");
+  holder.child.kill("SIGCONT");
+  expect(await holder.ended).toMatchObject({ code: 5, stdout: "running\nstatus 1\n" });
+});
+
+test("elect --observe prints each leader, and Ctrl-C ends it with 0", async () => {
+  const observer = start("elect", "--observe", "chief");
+  const alice = start("elect", "chief", "alice", "--", "cat");
+  await observer.printed("alice");
+  const bob = start("elect", "chief", "bob", "--", "true");
+  await alice.child.stdin.end();
+  expect([(await alice.ended).code, (await bob.ended).code]).toEqual([0, 0]);
+  await observer.printed("bob");
+  observer.child.kill("SIGINT");
+  expect(await observer.ended).toMatchObject({ code: 0, stdout: "alice\nbob\n" });
+});
+
+test("lease renew --keep-alive goes on until the lease is revoked", async () => {
+  const lease = await client.lease({ ttlMs: 3000 });
+  const keeper = start("lease", "renew", "--keep-alive", lease.id);
+  await keeper.printed("OK");
+  await lease.revoke();
+  expect(await keeper.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("lease not found") });
+});
