@@ -16,6 +16,8 @@ import { medianOffset } from "./median-offset.ts";
  * only for this purpose after this many milliseconds. Otherwise lease time could fall far back when all nodes restart.
  */
 const clockEntryEveryMs = 60_000;
+/** The same while leases exist. A restart of all nodes lengthens a lease by at most this much lease time. */
+const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
 const wallCheckEveryMs = 1_000;
 /**
@@ -28,7 +30,9 @@ export interface ClusterTimeOptions {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly raft: Pick<Raft, "term" | "leader" | "configuration" | "getState">;
-  readonly machine: Pick<StateMachine, "clockMs" | "wallOffsetMs">;
+  readonly machine: Pick<StateMachine, "clockMs" | "wallOffsetMs"> & {
+    readonly leases: { readonly size: number };
+  };
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
   readonly isReady: () => boolean;
   readonly propose: (command: Bytes) => StartResult;
@@ -86,11 +90,12 @@ export class ClusterTime {
   #progressAtMs = 0;
   #commit = 0;
   /**
-   * The highest lease time (the clock of the cluster, in ms) that a heartbeat of a leader has carried, and the time of
-   * this node's monotonic clock when that heartbeat arrived.
+   * The highest lease time (the clock of the cluster, in ms) that a heartbeat of the leader of `#toldTerm` has carried,
+   * and the time of this node's monotonic clock at that heartbeat. This node may have been that leader.
    */
   #toldMs = 0;
   #toldAtMs = 0;
+  #toldTerm: Term = 0;
   /**
    * Whether the leader must propose a clock command before any other command. A clock command sets how far wall time is
    * ahead of lease time, the clock of the cluster. One is due when this node begins to serve as the leader, and after
@@ -154,7 +159,7 @@ export class ClusterTime {
    * and heartbeat replies carry the wall clock of this node.
    */
   stamp(message: Message): void {
-    if (message.kind === "heartbeat") message.timeMs = this.leaseMs;
+    if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
     else if (message.kind === "heartbeat-reply" || message.kind === "request-vote-reply")
       message.timeMs = this.#ownWallMs;
   }
@@ -167,6 +172,12 @@ export class ClusterTime {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;
+    // A leader that was cut off may have told a later time than its successor continues from. If this node led next and
+    // began at that time, the leases that the successor has renewed would end early.
+    if (raft.leader === from && term > this.#toldTerm) {
+      this.#toldTerm = term;
+      this.#toldMs = 0;
+    }
     if (message.kind === "heartbeat" && raft.leader === from) {
       if (message.timeMs === undefined || message.timeMs < this.#toldMs) return;
       this.#toldMs = message.timeMs;
@@ -220,11 +231,26 @@ export class ClusterTime {
     const { commit, last } = this.#options.raft.getState();
     if (commit > this.#commit || commit === last.index) this.#progressAtMs = nowMs;
     this.#commit = commit;
-    if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= clockEntryEveryMs)
-      return this.#proposeOffset();
+    const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
+    if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
     if (nowMs - this.#checkedAtMs < wallCheckEveryMs) return;
     this.#checkedAtMs = nowMs;
     if (Math.abs(this.#median(nowMs) - this.#offsetMs) >= wallOffMsMax) this.#proposeOffset();
+  }
+
+  /**
+   * Returns the lease time for a heartbeat. A leader that does not serve yet tells the time from which it will continue.
+   * It must not add the time of the election, because a follower may continue from this heartbeat.
+   */
+  #heartbeatMs(): number {
+    const { clock, machine, raft } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#follow(nowMs);
+    if (this.#servedTerm === 0) return Math.max(machine.clockMs, this.#toldMs);
+    this.#toldTerm = raft.term;
+    this.#toldMs = Math.floor(this.#leaseMs);
+    this.#toldAtMs = nowMs;
+    return this.#toldMs;
   }
 
   /**

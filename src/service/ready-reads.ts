@@ -1,4 +1,5 @@
 import type { Clock } from "../env/clock.ts";
+import { isAboutLeases } from "../kv/range-read.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
@@ -137,11 +138,10 @@ export class ReadyReads {
         bytesMax: bytesMax === 0 ? pageBytesMax : Math.min(bytesMax, pageBytesMax),
         hasTime: () => clock.monotonicMs() < untilMs,
       };
+      const leaseMs = isAboutLeases(read.range) ? time.leaseMs : undefined;
       try {
         revisionsInUse.note(revision === 0 ? machine.revision : revision);
-        read.page(this.#ageFor(read), (answer) =>
-          machine.writePage(answer, read.range, limits, time.leaseMs),
-        );
+        read.page(this.#ageFor(read), (answer) => machine.writePage(answer, read.range, limits, leaseMs));
       } catch (error) {
         refuseUnreadable(read, error);
       }

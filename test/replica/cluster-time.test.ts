@@ -24,7 +24,7 @@ class WildClock extends ManualClock {
 /** The clocks of one node. The test plays the core, the log and the other voters. */
 class Scene {
   readonly clock = new WildClock();
-  readonly machine = { clockMs: 0, wallOffsetMs: 0 };
+  readonly machine = { clockMs: 0, wallOffsetMs: 0, leases: { size: 0 } };
   readonly raft = {
     term: 3,
     leader: own as NodeId | undefined,
@@ -66,6 +66,21 @@ class Scene {
     this.time.heard(reply);
   }
 
+  follow(leader: NodeId, term: number, timeMs: number): void {
+    Object.assign(this.raft, { leader, term });
+    this.isReady = false;
+    this.time.heard({ kind: "heartbeat", from: leader, to: own, term, commit: 0, context: 0, timeMs });
+  }
+
+  /** Leads in a term, and returns the time in the next heartbeat. */
+  lead(term: number, isReady = true): number | undefined {
+    Object.assign(this.raft, { leader: own, term });
+    this.isReady = isReady;
+    const heartbeat: Message = { kind: "heartbeat", from: own, to: b, term, commit: 0, context: 0 };
+    this.time.stamp(heartbeat);
+    return heartbeat.timeMs;
+  }
+
   /** Lets time pass while these voters answer heartbeats. */
   run(ms: number, voters: readonly NodeId[] = [b, c], offMs = 0): void {
     for (let passed = 0; passed < ms; passed += 50) {
@@ -105,6 +120,35 @@ test("lease time continues from the highest value in log and heartbeats, at the 
     scene.run(10_000);
     expect(scene.time.leaseMs).toBe(15_000);
   }
+});
+
+test("a leader that does not serve yet does not add the time of the election to its heartbeats", () => {
+  const scene = new Scene();
+  scene.follow(b, 3, 5_000);
+  scene.clock.run(500);
+  expect(scene.lead(4, false)).toBe(5_000);
+});
+
+test("lease time does not jump to what a deposed leader has told, when its successor was behind", () => {
+  const scene = new Scene();
+  scene.follow(b, 3, 5_600);
+  scene.follow(c, 4, 5_050);
+  expect(scene.lead(5)).toBe(5_050);
+});
+
+test("a leader that is elected again continues from its own last heartbeat", () => {
+  const scene = new Scene();
+  scene.run(3_000);
+  const lastMs = scene.lead(3);
+  scene.clock.run(2_000);
+  expect(scene.lead(4)).toBe(lastMs);
+});
+
+test("while leases exist, an idle log gets the time every five seconds", () => {
+  const scene = new Scene();
+  scene.machine.leases.size = 1;
+  scene.run(11_000);
+  expect(scene.proposed.map(({ timeMs }) => timeMs)).toEqual([1, 5_001, 10_001]);
 });
 
 test("no wall clock changes lease time", () => {

@@ -24,6 +24,8 @@ export interface Canary {
   readonly isStatic?: boolean;
   /** Search only worlds with programs that work on many keys at once. */
   readonly hasPrograms?: boolean;
+  /** Search only worlds with leases and times to live. */
+  readonly hasLeases?: boolean;
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

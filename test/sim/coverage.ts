@@ -41,6 +41,12 @@ export interface Coverage extends RaftCoverage, OperatorCounts, Omit<NetCounts, 
   /** Reads of earlier revisions, and such reads that came too late. */
   pastReads: number;
   compactedReads: number;
+  /** Leases that have expired, and keys whose time to live was over. */
+  expiredLeases: number;
+  expiredKeys: number;
+  /** Renewals of leases, and renewals that found no lease any more. */
+  renewals: number;
+  lateRenewals: number;
   /** Runs in which too much data was lost for good, so that no majority could continue. */
   hopeless: number;
 }

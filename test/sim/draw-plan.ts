@@ -21,6 +21,8 @@ export interface DrawOptions {
    * need a world without them.
    */
   readonly hasPrograms?: boolean | undefined;
+  /** Whether clients use leases and times to live. Default: in some of the worlds that are drawn without any option. */
+  readonly hasLeases?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -52,13 +54,21 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
-  const plan = drawLevels(seed, options);
+  const plan = drawHolders(seed, options);
   const prng = new Prng(seed ^ programStream);
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty || options.kinds;
   const hasPrograms = options.hasPrograms ?? (!isLater && prng.chance(1, 4));
   // A program could begin with the other cluster, and would belong to it then.
   const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
   return hasPrograms && !hasForeigners ? withPrograms(plan, prng) : plan;
+}
+
+function drawHolders(seed: number, options: DrawOptions): Plan {
+  const plan = drawLevels(seed, options);
+  const prng = new Prng(seed ^ holderStream);
+  const hasLeases = options.hasLeases ?? (Object.keys(options).length === 0 && prng.chance(1, 3));
+  const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
+  return hasLeases && !hasForeigners ? { ...plan, holders: prng.int(1, 3) } : plan;
 }
 
 function drawLevels(seed: number, options: DrawOptions): Plan {
@@ -348,4 +358,5 @@ const fieldStream = 0x51_11;
 const backupStream = 0xba_c4;
 const peerPortStream = 0x9e_e7;
 const levelStream = 0x1e_7e;
+const holderStream = 0x1e_a5_e5;
 const programStream = 0x90_6a;

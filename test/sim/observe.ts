@@ -230,9 +230,9 @@ const { applyCommand, continueCommand, applyConfiguration, applyNoop, writePage 
 /** Pages are small, so that most reads of a range have several. A page may always have less than the client wants. */
 const pageBytes = 120;
 
-StateMachine.prototype.writePage = function (this: StateMachine, output, read, limits): void {
+StateMachine.prototype.writePage = function (this: StateMachine, output, read, limits, leaseMs): void {
   const isSmall = watcher !== undefined && limits.bytesMax !== Number.POSITIVE_INFINITY;
-  writePage.call(this, output, read, isSmall ? { ...limits, bytesMax: pageBytes } : limits);
+  writePage.call(this, output, read, isSmall ? { ...limits, bytesMax: pageBytes } : limits, leaseMs);
 };
 
 const { beginInstall } = Driver.prototype;

@@ -320,6 +320,8 @@ export interface Plan {
   readonly lockHolders?: readonly LockHolderPlan[];
   /** Programs with transactions, counters and scans. Most worlds have none. */
   readonly programs?: readonly ProgramPlan[];
+  /** The number of clients that use leases and times to live. Most worlds have none. */
+  readonly holders?: number;
   /** How much of the past the servers keep. Default: little. */
   readonly history?: History;
   readonly keys: number;
@@ -370,6 +372,7 @@ export function describePlan(plan: Plan): string[] {
   const disks = machines.map(({ writeMsMin, writeMsMax }) => `${writeMsMin}..${writeMsMax}`);
   return [
     `world: ${plan.founders} of ${machines.length} nodes, ${clients.length} clients (depth ${depths}), ${operations} operations on ${plan.keys} keys` +
+      `${plan.holders === undefined ? "" : `; ${plan.holders} holders of leases`}` +
       `${programs.length === 0 ? "" : `; ${programs.length} programs with ${programs[0]!.operations} operations each, history ${JSON.stringify(plan.history)}`}`,
     `  network: ${weather.latencyMsMin}..${weather.latencyMsMax} ms, of 1000 frames ${weather.lossPerMille} lost, ` +
       `${weather.duplicatePerMille} twice, ${weather.delayPerMille} late by up to ${weather.delayMsMax} ms` +

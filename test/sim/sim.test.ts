@@ -113,6 +113,8 @@ test("a hundred worlds keep what is promised", async () => {
   expect(coverage.timesOf("hangingLeaders")).toBeGreaterThan(0);
   expect(coverage.timesOf("hopeless")).toBeLessThan(5);
   expect(coverage.timesOf("transactions")).toBeGreaterThan(200);
+  for (const name of ["expiredLeases", "expiredKeys", "renewals"])
+    expect(coverage.timesOf(name)).toBeGreaterThan(20);
   expect(coverage.timesOf("pastReads")).toBeGreaterThan(50);
   expect(coverage.timesOf("compactedReads")).toBeGreaterThan(20);
 }, 900_000);

@@ -1,6 +1,6 @@
 import type { MemberChange } from "../../src/client/kv-client.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { supportedLevel, testLevel } from "../../src/kv/level.ts";
+import { leaseLevel, supportedLevel, testLevel } from "../../src/kv/level.ts";
 import type { Result } from "../../src/kv/result.ts";
 import type { StateMachine } from "../../src/kv/state-machine.ts";
 import { formatAddress } from "../../src/lib/address.ts";
@@ -35,6 +35,8 @@ import { EventLoop } from "./event-loop.ts";
 import type { Effect } from "./incident-effects.ts";
 import { addressesOf, Incidents } from "./incidents.ts";
 import { checkLastSilence } from "./last-silence.ts";
+import { LeaderChangeChecker } from "./leader-change-checker.ts";
+import { LeaseHolder, lastTtlMs, timedPrefix } from "./lease-holder.ts";
 import { LevelChecker } from "./level-checker.ts";
 import { LevelProber } from "./level-prober.ts";
 import { LogChecker } from "./log-checker.ts";
@@ -80,6 +82,7 @@ export class Simulation implements Observer {
   readonly machines: SimMachine[];
   readonly clients: SimClient[];
   readonly #programs: readonly SimProgram[];
+  readonly #holders: readonly LeaseHolder[];
   readonly net: SimNet;
   readonly #weather: NetWeather;
   readonly #raft: RaftChecker;
@@ -90,6 +93,7 @@ export class Simulation implements Observer {
   /** Undefined in a world whose machines all support the same level. */
   readonly #prober: LevelProber | undefined;
   readonly #time: TimeChecker;
+  readonly #leaderChanges: LeaderChangeChecker;
   readonly #stores: StoreChecker;
   readonly #operator: SimOperator;
   /** The state machine of each machine's present process. */
@@ -140,7 +144,7 @@ export class Simulation implements Observer {
     const { electionMinMs, electionMaxMs, tickMs } = plan.timings;
     const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
     const base = plan.restored === undefined ? undefined : restoredBase;
-    this.#state = new StateChecker(base);
+    this.#state = new StateChecker(base, () => timeline.running?.nowMs ?? timeline.nowMs);
     this.#raft = new RaftChecker(ticks(electionMinMs), (raft) => this.#isAlive(raft), base?.entry);
     this.#stores = new StoreChecker(ticks(electionMinMs), ticks(electionMaxMs));
     const { machines } = this;
@@ -156,6 +160,13 @@ export class Simulation implements Observer {
     this.#programs = (plan.programs ?? []).map(
       (program, place) => new SimProgram(world, this.databaseHistory, place, program, prng.fork()),
     );
+    const rateMax = Math.max(1, ...plan.machines.map(({ clockRate }) => clockRate));
+    this.#leaderChanges = new LeaderChangeChecker(rateMax, base?.leaseMs ?? 0);
+    const held = { ...world, checker: this.#state.lifetimes, rateMax };
+    this.#holders = Array.from(
+      { length: plan.holders ?? 0 },
+      (_, place) => new LeaseHolder(held, place, prng.fork()),
+    );
   }
 
   /** Runs to the end. Throws at the first error. */
@@ -170,7 +181,7 @@ export class Simulation implements Observer {
       this.#loop.runFor(this.plan.faultsMs);
       this.#calm(incidents);
       this.#loop.until("every pending request is answered", calmMsMax, () =>
-        [...this.clients, ...this.#programs].every(({ active }) => active === 0),
+        [...this.clients, ...this.#programs, ...this.#holders].every(({ active }) => active === 0),
       );
       if (this.#survivors !== undefined) this.#checkLiveness(this.#survivors);
       else this.#loop.runFor(hopelessMs);
@@ -196,6 +207,7 @@ export class Simulation implements Observer {
     const counts = { ...this.#raft.coverage, ...this.#operator.counts, ...weather };
     return {
       ...{ ...counts, addressChanges, sharedAddresses },
+      ...this.#state.lifetimes.counts,
       dropped: this.#logs.dropped,
       hangingLeaders: this.#stores.hangingLeaders,
       wallMoves: this.#time.moves,
@@ -268,7 +280,7 @@ export class Simulation implements Observer {
     };
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
-    for (const client of [...this.clients, ...this.#programs]) client.start();
+    for (const client of [...this.clients, ...this.#programs, ...this.#holders]) client.start();
     return incidents;
   }
 
@@ -278,7 +290,7 @@ export class Simulation implements Observer {
     incidents.end();
     this.#operator.stop();
     Object.assign(this.#weather, { lossPerMille: 0, duplicatePerMille: 0, delayPerMille: 0 });
-    for (const client of [...this.clients, ...this.#programs]) client.stop();
+    for (const client of [...this.clients, ...this.#programs, ...this.#holders]) client.stop();
     // The operator must finish first. A change that continued while machines are dead for good would be the operator's
     // mistake.
     this.#loop.until("the operator has finished", calmMsMax, () => this.#operator.isIdle);
@@ -386,6 +398,7 @@ export class Simulation implements Observer {
       this.#isConverged(core),
     );
     this.#checkLevel(core);
+    this.#checkExpiry(core);
     for (const machine of core) {
       // A removed node need not have the latest state, even if it has not learned of its removal.
       if (machine.isSpare || machine.isRemoved || this.#raft.isRemoved(this.#idOf(machine)!)) continue;
@@ -401,6 +414,19 @@ export class Simulation implements Observer {
       ),
     );
     this.#checkLastSilence(core);
+  }
+
+  /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */
+  #checkExpiry(core: readonly SimMachine[]): void {
+    if (this.#holders.length === 0 || this.#levels.level < leaseLevel) return;
+    const names = this.#holders[0]!.leaveBehind();
+    this.#loop.until("a lease is granted", calmMsMax, () => names.length > 0);
+    this.#loop.until(
+      "a lease and a key expire",
+      lastTtlMs + 1000,
+      () => !names.some((name) => this.#state.lifetimes.has(name)),
+    );
+    this.#loop.until("all are equal after the expiry", calmMsMax, () => this.#isConverged(core));
   }
 
   /** All machines support the next level by now. If no member is lost, the level rises without help. */
@@ -438,7 +464,9 @@ export class Simulation implements Observer {
     const run = async () => {
       const own = `own/${client.name}`;
       await client.insist(() => ({ operation: "put", key: own, value: client.newValue() }));
-      const written = [...this.#state.keys].filter((key) => !key.startsWith(programPrefix));
+      const written = [...this.#state.keys].filter(
+        (key) => !key.startsWith(programPrefix) && !key.startsWith(timedPrefix),
+      );
       for (const key of [own, ...written].slice(0, reads))
         await client.insist(() => ({ operation: "get", key, value: undefined }));
       probe.isDone = true;
@@ -652,6 +680,7 @@ export class Simulation implements Observer {
 
   heard(raft: Raft, message: Message): void {
     this.#raft.heard(raft, message);
+    this.#leaderChanges.heard(message, this.timeline.nowMs);
   }
 
   writeEnded(raft: Raft): void {
@@ -666,6 +695,7 @@ export class Simulation implements Observer {
   sent(raft: Raft, messages: readonly Message[]): void {
     for (const message of messages) this.trace.add(() => this.#named(describeMessage(message)));
     this.#raft.sent(raft, messages);
+    this.#leaderChanges.sent(messages);
   }
 
   writeBegan(raft: Raft, write: Write): void {
@@ -685,6 +715,7 @@ export class Simulation implements Observer {
   committed(raft: Raft, entries: readonly Entry[]): void {
     this.trace.add(() => `${this.#nameOfRunning()} applies ${entries.map(describeEntry).join(", ")}`);
     this.#raft.committed(raft, entries);
+    this.#leaderChanges.committed(entries, this.timeline.nowMs);
     if (this.#levels.committed(entries)) this.#checkMembers(raft);
   }
 

@@ -19,6 +19,7 @@ import {
   runTransaction,
 } from "../history/transaction-model.ts";
 import { type ModelRecord, Versions } from "../history/versions.ts";
+import { LifetimeChecker } from "./lifetime-checker.ts";
 
 /** The effect of one entry. It is the same wherever and whenever the entry is applied. */
 interface Applied {
@@ -48,6 +49,9 @@ export class StateChecker {
   readonly #applied = new Map<number, Applied>();
   /** All versions of all keys, in a simple model. */
   readonly versions: Versions;
+  readonly lifetimes: LifetimeChecker;
+  /** The revisions whose deletions have the event `expired`. */
+  readonly expiredRevisions = new Set<number>();
   /** The descriptions of states, by their last entry. */
   readonly #marks = new Map<number, Mark>();
   /** For each value, the entry that put it. */
@@ -64,7 +68,8 @@ export class StateChecker {
   transactions = 0;
 
   /** `revision` is the revision of the state with which the cluster was founded. */
-  constructor(base: { readonly revision: number; readonly entry: EntryId } | undefined) {
+  constructor(base: { readonly revision: number; readonly entry: EntryId } | undefined, nowMs: () => number) {
+    this.lifetimes = new LifetimeChecker(base?.revision ?? 1, nowMs);
     this.versions = new Versions(base?.revision);
     if (base === undefined) return;
     this.#revision = base.revision;
@@ -82,7 +87,7 @@ export class StateChecker {
     const found = { hash: hashOf(data), revisionBefore, status, revision, payload: hashOf(result.payload) };
     const known = this.#applied.get(index);
     if (known === undefined) {
-      this.#first(index, data, found, result);
+      this.#first(machine, index, data, found, result);
       this.passed(machine, index);
       return;
     }
@@ -145,6 +150,7 @@ export class StateChecker {
       `${name} can read from revision ${machine.compactRevision} on, wanted ${this.compactRevision}`,
     );
     this.#checkKeys(name, machine);
+    this.lifetimes.checkReplica(name, machine);
   }
 
   #checkKeys(name: string, machine: StateMachine): void {
@@ -173,7 +179,8 @@ export class StateChecker {
     }
     for (let at = compactRevision + 1; at <= revision; at++) {
       const changes = [...(this.versions.changesAt(at) ?? [])];
-      const wanted = changes.map(([key, record]) => `${record === undefined ? "delete" : "put"} ${key}`);
+      const deletion = this.expiredRevisions.has(at) ? "expired" : "delete";
+      const wanted = changes.map(([key, record]) => `${record === undefined ? deletion : "put"} ${key}`);
       const [events, changed] = [found.get(at) ?? [], wanted].map((each) => each.toSorted().join());
       if (events !== changed)
         assert(false, `${name} has the events "${events}" for revision ${at}, wanted "${changed}"`);
@@ -199,7 +206,7 @@ export class StateChecker {
         );
   }
 
-  #first(index: number, data: Bytes, found: Applied, result: Result): void {
+  #first(machine: StateMachine, index: number, data: Bytes, found: Applied, result: Result): void {
     assert(index > this.#lastIndex, `entry ${index} is applied for the first time before any later one`);
     this.#lastIndex = index;
     this.#applied.set(index, found);
@@ -212,17 +219,24 @@ export class StateChecker {
     if (!isDecided(found.status)) return;
     const command = decodeCommand(data);
     if (this.#isDuplicate(index, command, found)) return;
+    const timed = this.lifetimes.applied(machine, command, result);
+    if (timed !== undefined) return this.#commit(command, timed);
     const transaction = transactionOf(command);
     if (transaction === undefined) return;
     const ran = runTransaction(this.versions.at(before), before + 1, transaction);
     this.#compare(index, command, ran, result);
     if (ran.changes.size === 0) return;
-    this.#revision = before + 1;
-    this.versions.commit(this.#revision, ran.changes);
-    if (command.type === "transaction") this.transactions++;
-    for (const key of ran.changes.keys()) this.keys.add(key);
+    this.#commit(command, ran.changes);
     for (const operation of ran.answer.isTrue ? transaction.ifTrue : transaction.ifFalse)
       this.#notePut(index, operation);
+  }
+
+  #commit({ type }: Command, changes: Ran["changes"]): void {
+    if (changes.size === 0) return;
+    this.versions.commit(++this.#revision, changes);
+    if (type === "transaction") this.transactions++;
+    if (type === "expire") this.expiredRevisions.add(this.#revision);
+    for (const key of changes.keys()) this.keys.add(key);
   }
 
   /** Whether the command was applied before. Then its result must be that of the first time. */
