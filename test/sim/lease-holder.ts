@@ -89,7 +89,12 @@ export class LeaseHolder {
   }
 
   #begin(run: () => Promise<void>): void {
-    this.#process.soon(() => void run());
+    // Only an error inside of an event ends the run at once.
+    const fail = (error: unknown) =>
+      this.#process.soon(() => {
+        throw error;
+      });
+    this.#process.soon(() => void run().catch(fail));
   }
 
   async #act(): Promise<unknown> {
