@@ -17,7 +17,8 @@
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
-import type { MemoryFor } from "./tables.ts";
+import { codeOf } from "./error-code.ts";
+import type { FoundBlock, MemoryFor } from "./tables.ts";
 
 export const pageBytes = 4096;
 export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
@@ -43,12 +44,25 @@ export class SqliteBlocks {
   readonly #leaves: Uint32Array;
   readonly #lastBlocks: Uint32Array;
 
-  /** Opens the file. Throws an error of the system when that fails. */
-  constructor(path: string) {
+  /** See `Tables.salvage`. Looks at every page, because the header and the tree of the file may be damaged. */
+  static *salvage(path: string): IterableIterator<FoundBlock> {
+    const file = new SqliteBlocks(path, true);
+    try {
+      for (const { number, page, at } of file.#findCells()) {
+        const bytes = ifReadable(() => file.#payload(new CellReader(file.#read(page), at), number));
+        if (bytes !== undefined) yield { number, bytes };
+      }
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Opens the file. Throws an error of the system when that fails. `isDamaged` leaves the header and the tree unread. */
+  constructor(path: string, isDamaged = false) {
     this.#descriptor = openSync(path, "r");
     try {
-      this.#pages = this.#checkFile();
-      const { leaves, lastBlocks } = this.#findLeaves();
+      this.#pages = isDamaged ? Math.floor(fstatSync(this.#descriptor).size / pageBytes) : this.#checkFile();
+      const { leaves, lastBlocks } = isDamaged ? { leaves: [], lastBlocks: [] } : this.#findLeaves();
       this.#leaves = Uint32Array.from(leaves);
       this.#lastBlocks = Uint32Array.from(lastBlocks);
     } catch (error) {
@@ -153,6 +167,23 @@ export class SqliteBlocks {
     return size / pageBytes;
   }
 
+  /** Returns the cells of all pages that look like a leaf, by the number of their block. */
+  #findCells(): { number: number; page: number; at: number }[] {
+    const cells = [];
+    for (let page = rootPage; page <= this.#pages; page++) {
+      const bytes = ifReadable(() => this.#read(page));
+      if (bytes?.[0] !== leafPage) continue;
+      const end = Math.min(pageBytes, leafHeaderBytes + 2 * readU16(bytes, 3));
+      for (let offset = leafHeaderBytes; offset < end; offset += 2) {
+        const at = readU16(bytes, offset);
+        const cell = new CellReader(bytes, at);
+        const [, number] = ifReadable(() => [cell.varint(), cell.varint()]) ?? [];
+        if (number !== undefined) cells.push({ number, page, at });
+      }
+    }
+    return cells.sort((a, b) => a.number - b.number);
+  }
+
   #findLeaves(): Leaves {
     let level: Leaves = { leaves: [rootPage], lastBlocks: [noLastBlock] };
     for (let levels = 0; levels < levelsMax; levels++) {
@@ -241,6 +272,16 @@ function readU16(bytes: Bytes, at: number): number {
 
 function readU32(bytes: Bytes, at: number): number {
   return ((readU16(bytes, at) << 16) | readU16(bytes, at + 2)) >>> 0;
+}
+
+/** Returns the result of `read`; undefined if it meets damaged bytes or a bad sector. */
+function ifReadable<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DecodeError || codeOf(error) === "EIO") return undefined;
+    throw error;
+  }
 }
 
 function newMemory(bytes: number): Bytes {

@@ -18,7 +18,7 @@ import { descriptorLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { pageBytes, SqliteBlocks, schema } from "./sqlite-blocks.ts";
-import type { MemoryFor, Table, TableBuilder, Tables } from "./tables.ts";
+import type { FoundBlock, MemoryFor, Table, TableBuilder, Tables } from "./tables.ts";
 
 /** The memory (KiB) for pages that SQLite has not written yet while it builds a file. */
 const builderCacheKib = 512;
@@ -52,6 +52,14 @@ export class SqliteTables implements Tables {
 
   open(path: string): Table {
     return new SqliteTable(path, this.#open);
+  }
+
+  *salvage(path: string): Iterable<FoundBlock> {
+    try {
+      yield* SqliteBlocks.salvage(path);
+    } catch (error) {
+      throw failure("read", path, error);
+    }
   }
 }
 

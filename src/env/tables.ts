@@ -9,6 +9,16 @@ export interface Tables {
   /** Starts a new file. An unfinished file at the same path is replaced. */
   begin(path: string): TableBuilder;
   open(path: string): Table;
+  /**
+   * Yields all blocks that can still be found in a damaged file, by ascending number. A number may come several times, and
+   * the bytes may be wrong. Throws if the file cannot be opened.
+   */
+  salvage(path: string): Iterable<FoundBlock>;
+}
+
+export interface FoundBlock {
+  readonly number: number;
+  readonly bytes: Bytes;
 }
 
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */

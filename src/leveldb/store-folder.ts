@@ -1,12 +1,13 @@
 /** The work on a store's folder before the store is open, and the removal of a store. */
 import type { DiskLock } from "../env/disk.ts";
 import { KvraftError } from "../lib/error.ts";
-import { checkStore } from "./check/check-store.ts";
+import { findingsOf } from "./check/check-store.ts";
 import { corruption } from "./corruption.ts";
 import { lockPath } from "./folder-names.ts";
 import { refuseForeignFolder } from "./foreign-folder.ts";
 import { readManifest } from "./manifest.ts";
 import type { LevelDBOptions } from "./options.ts";
+import { isRepairName, RepairFiles } from "./repair/repair-files.ts";
 import { createStore, removeStore, type StoreEnv, storeExists, takeLock } from "./run/run-folder.ts";
 
 /**
@@ -31,6 +32,8 @@ export function openFolder<Store>(
   env.disk.createFolder(folder);
   const lock = takeLock(env, folder);
   try {
+    if (RepairFiles.unfinished(env.disk, folder) !== undefined)
+      throw corruption(`open "${folder}"`, "a repair was interrupted");
     if (!storeExists(env.disk, folder)) createStore(env.disk, folder);
     if (readManifest(env.disk, folder).isRepaired === true && options.acceptsRepaired !== true)
       throw corruption(
@@ -51,6 +54,8 @@ export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?:
   refuseForeignFolder(env.disk, folder, "destroy");
   const lock = takeLock(env, folder);
   try {
+    RepairFiles.unfinished(env.disk, folder)?.undo();
+    for (const name of env.disk.list(folder).filter(isRepairName)) env.disk.remove(`${folder}/${name}`);
     removeOwnersFiles?.();
     removeStore(env.disk, folder);
   } finally {
@@ -61,10 +66,7 @@ export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?:
 
 /** Reads all rows of the store, and throws the first problem. */
 function checkEverything(env: StoreEnv, folder: string): void {
-  const check = checkStore(env, folder);
-  let step = check.next();
-  while (step.done !== true) step = check.next();
-  const [finding] = step.value.findings;
+  const [finding] = findingsOf(env, folder);
   if (finding === undefined) return;
   const { code, file, block, found, wanted } = finding;
   const problem = `${block === undefined ? "" : `block ${block}: `}${found} (wanted: ${wanted})`;

@@ -12,8 +12,9 @@ import type { Tables } from "../../src/env/tables.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import type { Applied } from "../../src/leveldb/manifest.ts";
 import type { LevelDBOptions } from "../../src/leveldb/options.ts";
+import { repairStore } from "../../src/leveldb/repair/repair-store.ts";
 import type { StoreEnv } from "../../src/leveldb/run/run-folder.ts";
-import { type Bytes, toHex } from "../../src/lib/bytes.ts";
+import { type Bytes, compareBytes, equalBytes, toHex } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import { MemoryDisk } from "../leveldb/memory-disk.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
@@ -93,6 +94,7 @@ function writeStore(prng: Prng, place: Place): Written {
   const store = LevelDB.open(place.env, place.folder, {
     createIfMissing: true,
     runsMax: prng.int(2, 6),
+    compression: prng.pick(["none", "zstd"] as const),
     tableBytesMax: prng.pick([400, 3000, 1 << 20]),
   });
   const valueBytes = prng.pick([1, 40, 700]);
@@ -166,6 +168,36 @@ function judge(key: Bytes, found: Bytes | undefined, history: History): void {
   ensure(Bun.deepEquals(values.at(-1), found), `the key ${toHex(key)} has the value that was written last`);
 }
 
+/** After a repair the store has no damage, no old bytes are gone, and only the reported keys have changed. */
+function checkRepair(place: Place, { history }: Written, story: string): void {
+  const before = place.files();
+  if (!before.has("MANIFEST") && ![...before.keys()].some((name) => name.endsWith(".run")))
+    return place.remove();
+  const report = repairStore(place.env, place.folder);
+  const after = [...place.files().values()];
+  for (const [name, bytes] of before)
+    ensure(
+      name === "MANIFEST.new" || after.some((each) => equalBytes(each, bytes)),
+      `a repair keeps ${name} (${story})`,
+    );
+  const lost = report.damagedFiles.flatMap(({ lostKeys }) => lostKeys);
+  const store = LevelDB.open(place.env, place.folder, { acceptsRepaired: true, paranoidChecks: true });
+  store.compactRange();
+  for (const { key, values } of history.values()) {
+    const isAffected = lost.some(
+      ({ first = key, last = key }) => compareBytes(first, key) <= 0 && compareBytes(key, last) <= 0,
+    );
+    const allowed = isAffected || report.isManifestLost ? [undefined, ...values] : values.slice(-1);
+    const found = store.get(key);
+    ensure(
+      allowed.some((value) => Bun.deepEquals(value, found)),
+      `the key ${toHex(key)} is as the report says (${story})`,
+    );
+  }
+  store.close();
+  place.remove();
+}
+
 const codes = ["CORRUPTION", "FORMAT", "NOT_FOUND"];
 
 function runCase(prng: Prng, makePlace: (files: Files) => Place, rounds: number): void {
@@ -174,6 +206,7 @@ function runCase(prng: Prng, makePlace: (files: Files) => Place, rounds: number)
   const pristine = whole.files();
   for (let round = 0; round < rounds; round++) {
     const { files, story } = damage(prng, pristine, () => copyName(prng));
+    if (round % 2 === 0) checkRepair(makePlace(files), written, story);
     const place = makePlace(files);
     const isRefused = refusalOf(story, () => LevelDB.open(place.env, place.folder, quiet).close());
     if (isRefused) {
@@ -224,5 +257,5 @@ export const sqliteTarget: FuzzTarget = {
 };
 
 function bytesOf(prng: Prng, length: number): Bytes {
-  return new Uint8Array(length).map(() => prng.int(0, 255));
+  return new Uint8Array(length).map(() => prng.int(0, 31));
 }

@@ -16,6 +16,7 @@ import { openBlock, RowBlock, RowPointer, sealBlock } from "../../src/leveldb/ru
 import { BlockIndex, BlockIndexBuilder } from "../../src/leveldb/run/block-index.ts";
 import { buildFilter, mayContain } from "../../src/leveldb/run/bloom-filter.ts";
 import { estimateGarbage } from "../../src/leveldb/run/key-sample.ts";
+import { packRows, rowsOf } from "../../src/leveldb/run/packed-block.ts";
 import { Table } from "../../src/leveldb/run/table.ts";
 import {
   decodeFooter,
@@ -23,7 +24,9 @@ import {
   metaBlocks,
   type TableFooter,
 } from "../../src/leveldb/run/table-footer.ts";
+import { defaultLayout } from "../../src/leveldb/run/table-layout.ts";
 import { TableWriter } from "../../src/leveldb/run/table-writer.ts";
+import { WriteBatch } from "../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes, concatBytes, emptyBytes, equalBytes } from "../../src/lib/bytes.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { ByteReader, DecodeError, readU32 } from "../../src/lib/codec.ts";
@@ -54,7 +57,37 @@ const readers: readonly {
   { name: "index", draw: drawIndex, check: checkIndex },
   { name: "footer", draw: (prng) => encodeFooter(randomFooter(prng)), check: checkFooter },
   { name: "manifest", draw: (prng) => encodeManifest(randomManifest(prng)), check: checkManifest },
+  { name: "packed rows", draw: drawPacked, check: checkPacked },
+  { name: "batch", draw: drawBatch, check: (bytes) => refusing(() => WriteBatch.decode(bytes)) },
 ];
+
+function drawPacked(prng: Prng): Bytes {
+  const { bytes, rowsEnd } = new RowBlock(sealed(someFile(prng).blocks[0]!, 0));
+  const layout = { ...defaultLayout, compression: prng.pick(["prefixes", "zstd"] as const) };
+  const payload = encoded((writer) => packRows(bytes.subarray(0, rowsEnd), layout, writer));
+  ensureEqual(
+    rowsOf(sealed(payload, 0)).bytes.subarray(0, -4),
+    bytes.subarray(0, -4),
+    "packing loses nothing",
+  );
+  return payload;
+}
+
+/** A packed block may need much more memory than it has bytes, so this does not measure the memory. */
+function checkPacked(payload: Bytes): void {
+  refusing(() => {
+    const rows = rowsOf(sealed(payload, 0));
+    const pointer = new RowPointer(emptyBytes);
+    for (let row = 0; row < rows.count; row++) pointer.load(rows, row);
+  });
+}
+
+function drawBatch(prng: Prng): Bytes {
+  return new WriteBatch()
+    .put(randomBytes(prng, 9), randomBytes(prng, 200))
+    .delete(randomBytes(prng, 9))
+    .encoded();
+}
 
 function checkRows(payload: Bytes): void {
   const block = sealed(payload, 0);

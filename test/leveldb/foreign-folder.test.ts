@@ -5,6 +5,7 @@ import { ClassicLevel } from "classic-level";
 import { realEnv } from "../../src/env/real-env.ts";
 import { refuseServerFolder } from "../../src/leveldb/foreign-folder.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
+import { repairStore } from "../../src/leveldb/repair/repair-store.ts";
 import { contentOf } from "./folder-content.ts";
 import { failureOf } from "./text-store.ts";
 
@@ -23,6 +24,7 @@ test("a folder of Google's LevelDB is refused and stays as it is, also without i
     for (const use of [
       () => LevelDB.open(env, folder),
       () => LevelDB.open(env, folder, { createIfMissing: true }),
+      () => repairStore(env, folder),
       () => LevelDB.destroy(env, folder),
     ])
       expect(failureOf(use)).toMatchObject({
@@ -33,7 +35,7 @@ test("a folder of Google's LevelDB is refused and stays as it is, also without i
   }
 });
 
-test("the folders of a server are recognised, also through a link", () => {
+test("a repair refuses the folders of a server, also through a link", () => {
   LevelDB.open(env, `${root}/node/store`, { createIfMissing: true }).close();
   symlinkSync(`${root}/node/store`, `${root}/link`);
   // A program may have two databases with the names "identity" and "store".
@@ -42,5 +44,5 @@ test("the folders of a server are recognised, also through a link", () => {
   rmSync(`${root}/node/identity`, { recursive: true });
   writeFileSync(`${root}/node/identity`, "");
   for (const folder of ["node", "node/store", "node/store/", "link"])
-    expect(failureOf(() => refuseServerFolder(env.disk, `${root}/${folder}`, "open")).code).toBe("IDENTITY");
+    expect(failureOf(() => repairStore(env, `${root}/${folder}`)).code).toBe("IDENTITY");
 });

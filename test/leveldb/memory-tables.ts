@@ -1,5 +1,5 @@
 import type { Disk, DiskFile } from "../../src/env/disk.ts";
-import type { Table, TableBuilder, Tables } from "../../src/env/tables.ts";
+import type { FoundBlock, Table, TableBuilder, Tables } from "../../src/env/tables.ts";
 import { assert } from "../../src/lib/assert.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../src/lib/codec.ts";
@@ -18,6 +18,15 @@ export class MemoryTables implements Tables {
 
   begin(path: string): TableBuilder {
     return new MemoryTableBuilder(this.#disk, path);
+  }
+
+  *salvage(path: string): Iterable<FoundBlock> {
+    const reader = new ByteReader(this.#disk.read(path)!);
+    try {
+      for (let number = 0; reader.remaining > 0; number++) yield { number, bytes: reader.bytes() };
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+    }
   }
 
   open(path: string): Table {

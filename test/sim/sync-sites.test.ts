@@ -23,6 +23,9 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {
     because: "it belongs to the removal of a whole store, which no node does; test/leveldb/open.test.ts",
   },
+  "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#folder);": {
+    because: "no node repairs its store; test/leveldb/repair.test.ts",
+  },
   "src/leveldb/run/table-writer.ts: this.#table.finish();": { canary: "sync-run-removed" },
   "src/leveldb/upkeep/upkeep.ts: if (build.outputs.length > 0) this.#env.disk.syncFolder(this.#folder);": {
     canary: "sync-run-folder-removed",

@@ -64,6 +64,15 @@ export function* checkStore(env: CheckEnv, folder: string): Generator<Progress, 
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
+/** Runs `checkStore` to its end, and returns the findings. */
+export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
+  const check = checkStore(env, folder);
+  for (;;) {
+    const step = check.next();
+    if (step.done === true) return step.value.findings;
+  }
+}
+
 function findManifest(
   disk: Disk,
   folder: string,

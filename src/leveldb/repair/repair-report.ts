@@ -1,0 +1,86 @@
+import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
+
+/**
+ * Keys of which rows were lost. Both ends are included, and undefined means no limit. Such a key may now be missing, have
+ * an older value, or exist although it was deleted.
+ */
+export interface LostKeys {
+  readonly first: Bytes | undefined;
+  readonly last: Bytes | undefined;
+}
+
+/** A file that was damaged or missing. A row is one value or one deletion of a key. */
+export interface DamagedFile {
+  readonly name: string;
+  readonly problem: string;
+  readonly rowsRead: number;
+  /** Undefined if neither MANIFEST nor the file tells how many rows there were. */
+  readonly rowsLost: number | undefined;
+  readonly lostKeys: readonly LostKeys[];
+}
+
+/** Writes that the log has lost, by their sequence numbers. Both ends are included. Their keys are unknown. */
+export interface LostWrites {
+  readonly first: number;
+  readonly last: number;
+}
+
+/** What a repair has found. Without a lost MANIFEST and lost writes, each key outside of all `lostKeys` is as before. */
+export interface Losses {
+  /** Whether MANIFEST, the list of the files, was damaged or missing. Then a missing file cannot be noticed. */
+  readonly isManifestLost: boolean;
+  readonly damagedFiles: readonly DamagedFile[];
+  readonly lostWrites: readonly LostWrites[];
+}
+
+export interface RepairReport extends Losses {
+  /** False if the repair has found no damage, and has changed nothing. */
+  readonly isChanged: boolean;
+  /** The new names of the files that the repair has replaced. Their bytes are unchanged, and no store reads them. */
+  readonly keptFiles: readonly string[];
+  /** The report in sentences. A repair that changes the store also writes this text into the folder. */
+  readonly text: string;
+}
+
+export const nothingToRepair: RepairReport = {
+  isChanged: false,
+  isManifestLost: false,
+  damagedFiles: [],
+  lostWrites: [],
+  keptFiles: [],
+  text: "The database has no damage. Nothing was changed.\n",
+};
+
+export function reportOf(losses: Losses, keptFiles: readonly string[]): RepairReport {
+  const lines = losses.damagedFiles.flatMap(linesOfFile);
+  if (losses.damagedFiles.some(({ lostKeys }) => lostKeys.length > 0))
+    lines.push("An affected key may be missing, have an older value, or exist although it was deleted.");
+  if (losses.isManifestLost)
+    lines.push(
+      "MANIFEST was damaged or missing. Each key now has the newest value that was found in any file.",
+      "  Nothing tells whether whole files were missing, and a left-over file may have brought deleted keys back.",
+    );
+  for (const { first, last } of losses.lostWrites)
+    lines.push(`The log lacks ${first === last ? `write ${first}` : `the writes ${first} to ${last}`}.`);
+  if (losses.lostWrites.length > 0)
+    lines.push("  Their keys are unknown. All other writes of the log were applied.");
+  lines.push("The replaced files were kept. Remove them when you need them no more:");
+  for (const name of keptFiles) lines.push(`  ${name}`);
+  return { ...losses, isChanged: true, keptFiles, text: `${lines.join("\n")}\n` };
+}
+
+function linesOfFile({ name, problem, rowsRead, rowsLost, lostKeys }: DamagedFile): string[] {
+  return [
+    `${name}: ${problem}. Rows read: ${rowsRead}. Rows lost: ${rowsLost ?? "unknown"}.`,
+    ...lostKeys.map(
+      ({ first, last }) =>
+        `  Affected keys: from ${first ? wholeKey(first) : "the first key"} to ${last ? wholeKey(last) : "the last key"}.`,
+    ),
+  ];
+}
+
+/** Other messages shorten long keys. Here a shortened key would make the range useless. */
+function wholeKey(key: Bytes): string {
+  const text = fromUtf8Strict(key);
+  return text === undefined || /\p{C}/u.test(text) ? `0x${toHex(key)}` : JSON.stringify(text);
+}

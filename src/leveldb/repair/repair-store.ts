@@ -1,0 +1,108 @@
+import { KvraftError } from "../../lib/error.ts";
+import { findingsOf } from "../check/check-store.ts";
+import { isRunName, manifestName, manifestPath, runName } from "../folder-names.ts";
+import { refuseForeignFolder, refuseServerFolder } from "../foreign-folder.ts";
+import { filesOf, type Manifest, readManifest } from "../manifest.ts";
+import type { LevelDBOptions } from "../options.ts";
+import { type StoreEnv, takeLock } from "../run/run-folder.ts";
+import { type Settings, settingsOf } from "../settings.ts";
+import { type LoggedWrite, Rebuild } from "./rebuild.ts";
+import { RepairFiles } from "./repair-files.ts";
+import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from "./repair-report.ts";
+
+/** The write-ahead log that the owner of a store keeps in the store's folder. */
+export interface OwnerLog {
+  names(): string[];
+  /** Whether the owner would refuse the log, if the store contains the writes up to `sequence`. */
+  isDamaged(sequence: number): boolean;
+  /** Returns the writes after `sequence` that are known to be missing. */
+  lostWrites(sequence: number): LostWrites[];
+  /** Yields the readable writes after `sequence`, in order. */
+  writes(sequence: number): Iterable<LoggedWrite>;
+}
+
+const noLog: OwnerLog = { names: () => [], isDamaged: () => false, lostWrites: () => [], writes: () => [] };
+
+/**
+ * Makes a damaged store usable again with all rows that can be read, and reports what was lost. A store without damage
+ * stays as it is. Replaced files are kept under new names. After a crash or an error, call it again. From then on only
+ * `acceptsRepaired` opens the store. `options` say how the new files are written.
+ *
+ * Throws NOT_FOUND if there is no store, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT for a store of
+ * a newer version or of another program, and NO_SPACE or IO_ERROR if the disk fails.
+ */
+export function repairStore(
+  env: StoreEnv,
+  folder: string,
+  options: LevelDBOptions = {},
+  log = noLog,
+): RepairReport {
+  const { disk } = env;
+  const settings = settingsOf(options);
+  refuseForeignFolder(disk, folder, "repair");
+  refuseServerFolder(disk, folder, "repair");
+  const hasStore = disk.list(folder).some((name) => name === manifestName || isRunName(name));
+  if (!hasStore && log.names().length === 0 && RepairFiles.unfinished(disk, folder) === undefined)
+    throw new KvraftError(
+      "NOT_FOUND",
+      `Cannot repair "${folder}": the database does not exist; check the path`,
+    );
+  const lock = takeLock(env, folder);
+  try {
+    RepairFiles.unfinished(disk, folder)?.undo();
+    return repair(env, folder, settings, log);
+  } catch (error) {
+    // Give the space of the new files back. If this fails, too, the next repair does it.
+    try {
+      RepairFiles.unfinished(disk, folder)?.undo();
+    } catch {}
+    throw error;
+  } finally {
+    lock.release();
+  }
+}
+
+function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog): RepairReport {
+  const { manifest, problems } = examine(env, folder);
+  const isManifestLost = manifest === undefined;
+  const takesLog = isManifestLost || log.isDamaged(manifest.sequence);
+  if (!takesLog && problems.size === 0) return nothingToRepair;
+  const runNames = env.disk.list(folder).filter(isRunName);
+  const files = RepairFiles.begin(env.disk, folder, manifest?.nextNumber ?? 1);
+  const rebuild = new Rebuild(env, folder, settings, files.number + 1);
+  if (isManifestLost) rebuild.takeFiles(runNames.map((name) => Number.parseInt(name, 10)));
+  else rebuild.takeRuns(manifest, problems);
+  const lostWrites = takesLog ? log.lostWrites(rebuild.manifest.sequence) : [];
+  // Without MANIFEST, the files may contain only a part of the last flush. So all writes of the log count.
+  if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
+  if (isManifestLost) rebuild.keepNewest();
+  // Left-over files are kept, too. The next open would remove them, and they may contain lost rows.
+  const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
+  const replaced = [
+    manifestName,
+    ...runNames.filter((name) => !used.has(name)),
+    ...(takesLog ? log.names() : []),
+  ];
+  const keptFiles = replaced.map((name) => files.setAside(name));
+  const report = reportOf({ isManifestLost, damagedFiles: rebuild.damagedFiles, lostWrites }, keptFiles);
+  files.commit(rebuild.manifest, report.text);
+  return report;
+}
+
+/** Returns MANIFEST, unless it is lost, and the first problem of each damaged file by its path. */
+function examine(
+  env: StoreEnv,
+  folder: string,
+): { manifest: Manifest | undefined; problems: Map<string, string> } {
+  const problems = new Map<string, string>();
+  for (const { file, block, found, wanted } of findingsOf(env, folder).toReversed())
+    problems.set(file, block === undefined ? `${found} (wanted: ${wanted})` : `block ${block}: ${found}`);
+  try {
+    const manifest = readManifest(env.disk, folder);
+    return { manifest: problems.has(manifestPath(folder)) ? undefined : manifest, problems };
+  } catch (error) {
+    // A MANIFEST of a newer format, or one that this user may not read, is not lost.
+    if (!(error instanceof KvraftError) || !["CORRUPTION", "NOT_FOUND"].includes(error.code)) throw error;
+    return { manifest: undefined, problems };
+  }
+}

@@ -1,0 +1,123 @@
+/** Reads the rows of a damaged file. It needs no index and no footer, because each block has its own checksum. */
+import type { FoundBlock } from "../../env/tables.ts";
+import { type Bytes, compareBytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import { crc32 } from "../../lib/checksum.ts";
+import { DecodeError, readU32 } from "../../lib/codec.ts";
+import type { CheckEnv } from "../check/check-store.ts";
+import { runPath } from "../folder-names.ts";
+import type { RunPart, TableFile } from "../manifest.ts";
+import { decodeRecord } from "../record.ts";
+import { checksumBytes, openBlock, type RowBlock, RowPointer } from "../run/block.ts";
+import { rowsOf } from "../run/packed-block.ts";
+import type { RowSink } from "../run/row-stream.ts";
+import { chainSeed, decodeFooter, metaBlocks } from "../run/table-footer.ts";
+import type { DamagedFile, LostKeys } from "./repair-report.ts";
+
+/** What MANIFEST, or the footer of a file, says about the file. */
+type Description = Pick<TableFile, "rows" | "blocks" | "checksum" | "smallest" | "largest">;
+
+interface Version {
+  readonly key: Bytes;
+  readonly sequence: number;
+}
+
+/**
+ * Copies the readable rows of the file with this number to the sink, in order. `part` is the file in MANIFEST; undefined
+ * if MANIFEST is lost. Throws IO_ERROR if the file exists and cannot be opened, because its rows may still be there.
+ */
+export function salvageFile(
+  env: CheckEnv,
+  folder: string,
+  number: number,
+  part: RunPart | undefined,
+  sink: RowSink,
+): Omit<DamagedFile, "name" | "problem"> {
+  const blocks = () => validBlocks(env, runPath(folder, number), number);
+  const footer = findFooter(blocks());
+  const file: Description | undefined = part?.file ?? footer;
+  // Blocks of another store have valid checksums, too, if their file has the same number.
+  const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
+  const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
+  const lostKeys: LostKeys[] = [];
+  const pointer = new RowPointer(emptyBytes);
+  let last: Version | undefined;
+  let [next, rowsRead] = [0, 0];
+  for (const block of isForeign ? [] : blocks()) {
+    const rows =
+      block.number < dataBlocks ? unlessDamaged(() => checkedRows(block.bytes, last, file)) : undefined;
+    if (rows === undefined) continue;
+    pointer.load(rows, 0);
+    if (block.number > next)
+      lostKeys.push({ first: last?.key ?? file?.smallest, last: copyBytes(pointer.key()) });
+    for (let row = 0; row < rows.count; row++) {
+      pointer.load(rows, row);
+      if (part?.from === undefined || pointer.compareKey(part.from) >= 0)
+        sink.add(pointer.bytes, pointer.keyStart, pointer.keyEnd, pointer.recordEnd, pointer.sequence);
+    }
+    last = { key: copyBytes(pointer.key()), sequence: pointer.sequence };
+    next = block.number + 1;
+    rowsRead += rows.count;
+  }
+  if (next < dataBlocks) lostKeys.push({ first: last?.key ?? file?.smallest, last: file?.largest });
+  return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
+}
+
+/** Yields the blocks that have the right checksum, each number once. */
+function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<FoundBlock> {
+  if (!disk.exists(path)) return;
+  let last = -1;
+  for (const block of tables.salvage(path)) {
+    if (
+      block.number === last ||
+      unlessDamaged(() => openBlock(block.bytes, file, block.number)) === undefined
+    )
+      continue;
+    last = block.number;
+    yield block;
+  }
+}
+
+/** Returns the footer, if it is readable. `isMixed`: all blocks are there, but they were not written together. */
+function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
+  let last: FoundBlock | undefined;
+  let [chain, count] = [chainSeed, 0];
+  for (const block of blocks) {
+    if (last !== undefined) chain = crc32(last.bytes.subarray(-checksumBytes), chain);
+    last = block;
+    count++;
+  }
+  if (last === undefined) return undefined;
+  const { bytes, number } = last;
+  const footer = unlessDamaged(() => decodeFooter(bytes.subarray(0, -checksumBytes)));
+  if (footer === undefined) return undefined;
+  const checksum = readU32(bytes, bytes.length - checksumBytes);
+  return { ...footer, blocks: number + 1, checksum, isMixed: count === number + 1 && chain !== footer.chain };
+}
+
+/** Returns the rows of a block. Throws DecodeError unless all are valid, follow `before` in order, and fit the file. */
+function checkedRows(block: Bytes, before: Version | undefined, file: Description | undefined): RowBlock {
+  const rows = rowsOf(block);
+  const pointer = new RowPointer(emptyBytes);
+  let last = before ?? { key: file?.smallest ?? emptyBytes, sequence: Infinity };
+  for (let row = 0; row < rows.count; row++) {
+    if (rows.offsetOf(row) !== pointer.recordEnd)
+      throw new DecodeError("a row does not follow the row before it");
+    pointer.load(rows, row);
+    decodeRecord(pointer.record());
+    const order = pointer.compareKey(last.key) || last.sequence - pointer.sequence;
+    if (order <= 0 || !Number.isSafeInteger(pointer.sequence)) throw new DecodeError("a row is out of order");
+    last = { key: pointer.key(), sequence: pointer.sequence };
+  }
+  if (file !== undefined && compareBytes(last.key, file.largest) > 0)
+    throw new DecodeError("a key is outside of its file");
+  return rows;
+}
+
+function unlessDamaged<Result>(decode: () => Result): Result | undefined {
+  try {
+    return decode();
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
+}
