@@ -7,6 +7,7 @@ import {
   LevelDB,
   type Options,
   type ReadOptions,
+  type RepairReport,
   type WriteBatch,
   type WriteOptions,
 } from "./level-db.ts";
@@ -95,6 +96,15 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   static async destroy(location: string): Promise<void> {
     try {
       LevelDB.destroy(location);
+    } catch (error) {
+      throwLevelError(error);
+    }
+  }
+
+  /** Repairs a database that is not open. See `LevelDB.repair`. It blocks the event loop until it is done. */
+  static async repair(location: string, options?: Options): Promise<RepairReport> {
+    try {
+      return LevelDB.repair(location, options);
     } catch (error) {
       throwLevelError(error);
     }

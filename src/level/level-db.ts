@@ -2,11 +2,14 @@
 import type { Clock } from "../env/clock.ts";
 import type { LevelDB as Store } from "../leveldb/level-db.ts";
 import type { ReadOptions as StoreReadOptions, Snapshot as StoreSnapshot } from "../leveldb/options.ts";
+import type { RepairReport } from "../leveldb/repair/repair-report.ts";
+import { repairStore } from "../leveldb/repair/repair-store.ts";
 import { destroyFolder } from "../leveldb/store-folder.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
+import { DamagedLog } from "./damaged-log.ts";
 import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 import { ownFolder } from "./folder.ts";
 import { GroupCommit, retryMs } from "./group-commit.ts";
@@ -16,7 +19,7 @@ import { envOf, type Options, storeOptionsOf } from "./options.ts";
 import { removeLog } from "./recovery.ts";
 import { ReusedBatch } from "./reused-batch.ts";
 
-export type { Data, LevelDBIterator, Options };
+export type { Data, LevelDBIterator, Options, RepairReport };
 export { KvraftError, WriteBatch };
 
 export interface WriteOptions {
@@ -80,6 +83,19 @@ export class LevelDB {
     const env = envOf(options);
     const path = ownFolder(env, folder, "destroy");
     destroyFolder(env, path, () => removeLog(env.disk, path));
+  }
+
+  /**
+   * Makes a damaged database usable again with everything that can be read, and reports what was lost. It keeps the files
+   * that it replaces, and leaves a sound database as it is. After a crash, call it again. `options` apply to new files.
+   *
+   * Throws NOT_FOUND if there is no database, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT if it
+   * belongs to another program or a newer version, and NO_SPACE or IO_ERROR if the disk fails.
+   */
+  static repair(folder: string, options: Options = {}): RepairReport {
+    const env = envOf(options);
+    const path = ownFolder(env, folder, "repair");
+    return repairStore(env, path, storeOptionsOf(options), new DamagedLog(env.disk, path));
   }
 
   private constructor(folder: string, options: Options) {

@@ -13,15 +13,13 @@ import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from ".
 /** The write-ahead log that the owner of a store keeps in the store's folder. */
 export interface OwnerLog {
   names(): string[];
-  /** Whether the owner would refuse the log, if the store contains the writes up to `sequence`. */
-  isDamaged(sequence: number): boolean;
   /** Returns the writes after `sequence` that are known to be missing. */
   lostWrites(sequence: number): LostWrites[];
   /** Yields the readable writes after `sequence`, in order. */
   writes(sequence: number): Iterable<LoggedWrite>;
 }
 
-const noLog: OwnerLog = { names: () => [], isDamaged: () => false, lostWrites: () => [], writes: () => [] };
+const noLog: OwnerLog = { names: () => [], lostWrites: () => [], writes: () => [] };
 
 /**
  * Makes a damaged store usable again with all rows that can be read, and reports what was lost. A store without damage
@@ -65,7 +63,7 @@ export function repairStore(
 function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog): RepairReport {
   const { manifest, problems } = examine(env, folder);
   const isManifestLost = manifest === undefined;
-  const takesLog = isManifestLost || log.isDamaged(manifest.sequence);
+  const takesLog = isManifestLost || log.lostWrites(manifest.sequence).length > 0;
   if (!takesLog && problems.size === 0) return nothingToRepair;
   const runNames = env.disk.list(folder).filter(isRunName);
   const files = RepairFiles.begin(env.disk, folder, manifest?.nextNumber ?? 1);
