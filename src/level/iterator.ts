@@ -13,8 +13,13 @@ import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
  */
 export class LevelDBIterator {
   readonly #inner: MergingIterator;
+  readonly #store: { readonly sequence: number };
+  /** The current row, once it was read. It is valid until the iterator moves or the store passes `#rowSequence`. */
+  #knownRow: ShownRow | undefined;
+  #rowSequence = 0;
 
-  constructor(inner: MergingIterator) {
+  constructor(inner: MergingIterator, store: { readonly sequence: number }) {
+    this.#store = store;
     this.#inner = inner;
   }
 
@@ -88,6 +93,7 @@ export class LevelDBIterator {
   }
 
   #move(move: (inner: MergingIterator) => void): void {
+    this.#knownRow = undefined;
     try {
       move(this.#inner);
     } catch (error) {
@@ -97,7 +103,11 @@ export class LevelDBIterator {
 
   #row(): ShownRow {
     this.#checkValid();
-    return this.#inner.row();
+    if (this.#knownRow === undefined || this.#rowSequence !== this.#store.sequence) {
+      this.#knownRow = this.#inner.row();
+      this.#rowSequence = this.#store.sequence;
+    }
+    return this.#knownRow;
   }
 
   #checkValid(): void {

@@ -162,7 +162,7 @@ export class LevelDB {
   }
 
   newIterator(options?: ReadOptions): LevelDBIterator {
-    return new LevelDBIterator(this.#store.newIterator(this.#readOptions(options)));
+    return new LevelDBIterator(this.#store.newIterator(this.#readOptions(options)), this.#store);
   }
 
   /** Returns the present state. A snapshot copies nothing, but keeps memory and files in use until it is released. */

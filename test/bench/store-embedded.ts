@@ -10,8 +10,8 @@ const folder = `${parent}/database`;
 const open = await subjects[subject!]!();
 const workload = new StoreWorkload(seed);
 const figures: Record<string, number> = {};
-/** A kind of write ends after this time, in ms, even if it has not written all keys. */
-const writeMsMax = 1000;
+/** A kind of write ends after this time, in ms, even if it has not written all keys. Single puts would take minutes. */
+const writeMsMax = 3000;
 
 function nowMs(): number {
   if (process.env["CLOCK"] !== "processor") return performance.now();

@@ -4,6 +4,7 @@ import { logFileOf, recordsOf, writeRecord } from "../../src/level/log-record.ts
 import { toHex } from "../../src/lib/bytes.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
+import { eachSeed } from "../leveldb/seed.ts";
 import { failureOf } from "../leveldb/text-store.ts";
 import { entriesOf, folder, Machine } from "./machine.ts";
 
@@ -123,3 +124,15 @@ test("programs that open, write and close at once do not pile up runs", () => {
     expect(Number(database.getProperty("kvraft.runs"))).toBeLessThan(30);
   }
 });
+
+test("a write behind a gap does not come back when a new write has filled the gap", () =>
+  eachSeed(100, (_, seed) => {
+    const machine = new Machine(seed);
+    const database = machine.open();
+    for (const key of ["first", "lost", "behind"]) database.put(key, ".".repeat(2000));
+    machine.env.disk.remove(machine.logPaths[1]!);
+    machine.crash("kept");
+    machine.open().put("new", "");
+    machine.crash("torn");
+    expect(machine.open().has("behind")).toBe(false);
+  }));

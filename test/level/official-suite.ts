@@ -22,7 +22,11 @@ interface TapeRow {
   readonly at?: string;
 }
 
-export function runOfficialSuite(factory: Factory): Promise<SuiteResult> {
+/** `failed` gets the result so far after each assertion that fails. */
+export function runOfficialSuite(
+  factory: Factory,
+  failed?: (result: SuiteResult) => void,
+): Promise<SuiteResult> {
   const suite = createRequire(import.meta.url)("abstract-level/test");
   const harness = tape.createHarness();
   const failures: string[] = [];
@@ -34,6 +38,7 @@ export function runOfficialSuite(factory: Factory): Promise<SuiteResult> {
     if (row.type !== "assert") return;
     if (row.ok) passed++;
     else failures.push(`${testName}: ${row.name} (${row.at})`);
+    if (!row.ok) failed?.({ passed, failures });
   });
   suite({ test: harness, factory });
   return new Promise((resolve) => rows.on("end", () => resolve({ passed, failures })));
