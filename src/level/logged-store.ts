@@ -5,13 +5,11 @@ import type { WriteBatch } from "../leveldb/write-batch.ts";
 import { KvraftError } from "../lib/error.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { refuseLoneLog } from "./folder.ts";
-import { appliedOf, recover } from "./recovery.ts";
-import { WriteAheadLog } from "./write-ahead-log.ts";
+import { appliedOf, recover, smallLogBytesMax } from "./recovery.ts";
+import type { WriteAheadLog } from "./write-ahead-log.ts";
 
-/** `close` flushes a log of more bytes, so that the next open is fast. For a smaller log it starts no thread. */
-const closedLogBytesMax = 256 * 1024;
 /**
- * `close` waits for merges while there are more runs. Each short-lived program adds a run, and none of them would leave
+ * `close` waits for merges while there are more runs. Each short-lived program may add a run, and none of them would leave
  * the worker time to merge.
  */
 const closedRunsMax = 24;
@@ -36,12 +34,11 @@ export class LoggedStore {
     };
     this.store = Store.open(env, folder, { ...options, flushed });
     try {
-      recover(env.disk, folder, this.store);
+      this.#log = recover(env, folder, this.store);
     } catch (error) {
       this.store.close();
       throw error;
     }
-    this.#log = new WriteAheadLog(env, folder, this.store.sequence);
     isRecovered = true;
   }
 
@@ -126,7 +123,7 @@ export class LoggedStore {
     try {
       this.#log.noteSynced();
       this.#log.endFile();
-      if (this.#log.bytes > closedLogBytesMax) store.flush(appliedOf(store));
+      if (this.#log.bytes > smallLogBytesMax) store.flush(appliedOf(store));
       while (this.#hasWorker && Number(store.getProperty("kvraft.runs")) > closedRunsMax)
         store.pause(pauseMs);
     } catch (error) {

@@ -29,7 +29,7 @@ export class WriteAheadLog {
   #synced: number;
   #areNamesSynced = true;
 
-  /** Requires a folder without a log, and a store in which all writes up to `sequence` are durable. */
+  /** Requires a store in which all writes up to `sequence` are durable. */
   constructor(env: EmbeddedEnv, folder: string, sequence: number) {
     this.#env = env;
     this.#folder = folder;

@@ -119,10 +119,12 @@ test.each(["kill", "lost", "torn"] as const)(
 
 test("a second crash before any step of the recovery, or of the writes after it, loses nothing more", () =>
   eachSeedLater(12, async (prng, seed) => {
+    // The recovery copies the short log, and flushes the long one.
+    const actions = seed % 2 === 0 ? "sw" : "wswwwww";
     const first = prng.pick(["kill", "torn", "torn"] as const);
     for (let step = 0, isComplete = false; !isComplete; step++) {
       const writer = new Writer(seed);
-      await writer.play("wswwwww");
+      await writer.play(actions);
       writer.crash(first);
       writer.machine.dieAfter(step);
       isComplete = await writer.play("www");

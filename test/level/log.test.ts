@@ -120,7 +120,7 @@ test("programs that open, write and close at once do not pile up runs", () => {
   const machine = new Machine();
   for (let program = 0; program < 60; program++) {
     using database = machine.open();
-    database.put(`${program}`, "");
+    database.put(`${program}`, ".".repeat(2000));
     expect(Number(database.getProperty("kvraft.runs"))).toBeLessThan(30);
   }
 });
@@ -136,3 +136,19 @@ test("a write behind a gap does not come back when a new write has filled the ga
     machine.crash("torn");
     expect(machine.open().has("behind")).toBe(false);
   }));
+
+test("a small database opens without a flush, and an open on a full disk leaves no file behind", () => {
+  const machine = new Machine();
+  for (const key of "abc") {
+    using database = machine.open();
+    database.put(key, "");
+  }
+  const paths = machine.logPaths;
+  machine.disk.stopAt("write", 0, () => {
+    machine.weather.isFull = true;
+  });
+  expect([failureOf(() => machine.open()).code, machine.logPaths]).toEqual(["NO_SPACE", paths]);
+  machine.weather.isFull = false;
+  const database = machine.open();
+  expect([entriesOf(database).length, database.getProperty("kvraft.runs")]).toEqual([3, "0"]);
+});

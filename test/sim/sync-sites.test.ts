@@ -14,6 +14,7 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/env/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
   "src/env/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/level/recovery.ts: disk.syncFolder(folder);": embeddedOnly,
+  "src/level/recovery.ts: log.sync();": embeddedOnly,
   "src/level/logged-store.ts: this.#log.sync();": embeddedOnly,
   "src/level/write-ahead-log.ts: for (const { file } of this.#prepareSync()) file.sync();": embeddedOnly,
   "src/level/write-ahead-log.ts: for (const { file } of files) file.beginSync(ended);": embeddedOnly,
