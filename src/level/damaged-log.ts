@@ -3,9 +3,10 @@ import type { LoggedWrite } from "../leveldb/repair/rebuild.ts";
 import type { LostWrites } from "../leveldb/repair/repair-report.ts";
 import type { OwnerLog } from "../leveldb/repair/repair-store.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
-import { logFilesIn, recordsOf } from "./log-record.ts";
+import { logFilesIn } from "./log-record.ts";
+import { readLog } from "./read-log.ts";
 
 /** Reads the log for a repair. An open stops at the first missing write, and this reader goes on behind it. */
 export class DamagedLog implements OwnerLog {
@@ -37,15 +38,11 @@ export class DamagedLog implements OwnerLog {
       if (batch !== undefined) yield { sequence, batch };
   }
 
-  /** Yields the first record of each sequence number. A record without a batch only proves that the write existed. */
+  /** Yields one record for each sequence number, in order. A record without a batch only proves that the write existed. */
   *#records(after: number): Iterable<{ sequence: number; batch: WriteBatch | undefined }> {
-    let known = after;
-    for (const file of logFilesIn(this.#disk, this.#folder))
-      for (const { sequence, payload } of recordsOf(this.#disk.read(file.path) ?? emptyBytes, file)) {
-        if (sequence <= known) continue;
-        known = sequence;
-        yield { sequence, batch: batchOf(payload) };
-      }
+    const { payloads } = readLog(this.#disk, logFilesIn(this.#disk, this.#folder), after);
+    for (const [sequence, payload] of [...payloads].sort(([one], [other]) => one - other))
+      yield { sequence, batch: batchOf(payload) };
   }
 }
 

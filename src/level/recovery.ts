@@ -4,9 +4,10 @@ import { corruption } from "../leveldb/corruption.ts";
 import type { LevelDB as Store } from "../leveldb/level-db.ts";
 import type { Applied } from "../leveldb/manifest.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
-import { type LogFile, logFilesIn, recordsOf } from "./log-record.ts";
+import { type LogFile, logFilesIn } from "./log-record.ts";
+import { readLog } from "./read-log.ts";
 import { WriteAheadLog } from "./write-ahead-log.ts";
 
 /** Returns the place in the log that the content of the store corresponds to. This log has no terms. */
@@ -24,16 +25,7 @@ export const smallLogBytesMax = 256 * 1024;
  */
 export function recover(env: EmbeddedEnv, folder: string, store: Store): WriteAheadLog {
   const files = logFilesIn(env.disk, folder);
-  let unflushed: Bytes[] = [];
-  let logBytes = 0;
-  for (const file of files) {
-    const content = env.disk.read(file.path) ?? emptyBytes;
-    unflushed = unflushed.concat(replay(content, file, store));
-    logBytes += content.length;
-    if (logBytes <= smallLogBytesMax && !store.isFull) continue;
-    store.flush(appliedOf(store));
-    unflushed = [];
-  }
+  const unflushed = replay(env.disk, files, store);
   const log = new WriteAheadLog(env, folder, store.sequence - unflushed.length);
   try {
     copyInto(log, unflushed);
@@ -67,21 +59,25 @@ export function removeLog(disk: Disk, folder: string, files = logFilesIn(disk, f
   disk.syncFolder(folder);
 }
 
-/** Returns the payloads that it has applied. */
-function replay(content: Bytes, file: LogFile, store: Store): Bytes[] {
-  const applied: Bytes[] = [];
+/** Applies the writes before the first gap, and flushes them unless the log is small. Returns the unflushed writes. */
+function replay(disk: Disk, files: readonly LogFile[], store: Store): Bytes[] {
   try {
-    for (const { sequence, synced, payload } of recordsOf(content, file)) {
-      const next = store.sequence + 1;
-      if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now damaged or missing`);
-      if (sequence !== next) continue;
-      store.write(WriteBatch.decode(payload), sequence);
-      applied.push(payload);
+    const { payloads, synced, bytes } = readLog(disk, files, store.sequence);
+    const writes: Bytes[] = [];
+    let next = store.sequence + 1;
+    while (payloads.get(next)?.length) writes.push(payloads.get(next++)!);
+    if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now damaged or missing`);
+    let needsFlush = bytes > smallLogBytesMax;
+    for (const payload of writes) {
+      if (store.isFull) store.flush(appliedOf(store));
+      store.write(WriteBatch.decode(payload));
+      needsFlush ||= store.isFull;
     }
-    return applied;
+    if (!needsFlush) return writes;
+    store.flush(appliedOf(store));
+    return [];
   } catch (error) {
-    throw error instanceof DecodeError
-      ? corruption(`read the log "${file.path}"`, error.message, error)
-      : error;
+    if (!(error instanceof DecodeError)) throw error;
+    throw corruption(`read the log ${files.map(({ path }) => `"${path}"`).join(", ")}`, error.message, error);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { WriteBatch } from "../../src/level/level-db.ts";
+import { LevelDB, WriteBatch } from "../../src/level/level-db.ts";
 import { logFileOf, recordsOf, writeRecord } from "../../src/level/log-record.ts";
 import { toHex } from "../../src/lib/bytes.ts";
 import { crc32 } from "../../src/lib/checksum.ts";
@@ -151,4 +151,19 @@ test("a small database opens without a flush, and an open on a full disk leaves 
   machine.weather.isFull = false;
   const database = machine.open();
   expect([entriesOf(database).length, database.getProperty("kvraft.runs")]).toEqual([3, "0"]);
+});
+
+test("whichever of two copies of a log is damaged, a repair keeps all writes", () => {
+  for (const damaged of [0, 1]) {
+    const machine = new Machine();
+    const database = machine.open();
+    for (const key of "abc") database.put(key, "");
+    database.close();
+    const original = machine.disk.files();
+    machine.open().close();
+    machine.disk.load(original);
+    machine.disk.flip(machine.logPaths[damaged]!, 0, 0);
+    LevelDB.repair(folder, { env: machine.env });
+    expect(entriesOf(machine.open())).toHaveLength(3);
+  }
 });

@@ -21,5 +21,5 @@ test.concurrent("KvraftLevel passes the official suite of abstract-level", async
 
 test.concurrent("a build whose ranges are one key too long fails the official suite", async () => {
   const { failures } = await runSuite("--preload", `${import.meta.dir}/broken-build.ts`);
-  expect(failures.filter((failure) => /\blt\b/.test(failure))).not.toEqual([]);
+  expect(failures[0]).toContain("iterator");
 }, 300_000);
