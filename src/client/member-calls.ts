@@ -8,6 +8,7 @@ import { type Method, method } from "../rpc/method.ts";
 import { type CallOptions, timeoutOf } from "./call-options.ts";
 import { attemptTimeoutMs, membersPatienceMs } from "./client-limits.ts";
 import { KVError } from "./kv-error.ts";
+import type { LeaderRequest } from "./leader-call.ts";
 import type { LeaderCalls } from "./leader-calls.ts";
 import { isToldByLeader, type MemberList, memberListOf } from "./member-list.ts";
 
@@ -26,6 +27,14 @@ export interface MemberChange {
   /** Voters that leave the cluster, each with the learner that takes its place. */
   readonly replace?: readonly { readonly old: MemberReference; readonly new: MemberReference }[];
 }
+
+const listRequest: LeaderRequest<MemberList> = {
+  name: "list the members",
+  method: method.members,
+  write: () => {},
+  read: (body) => memberListOf(fromUtf8(body.bytes())),
+  attemptMs: attemptTimeoutMs,
+};
 
 /** The requests about the members of the cluster. */
 export class MemberCalls {
@@ -46,24 +55,16 @@ export class MemberCalls {
       listFromFollower = list;
       return { leader: parseAddress(list.leader) };
     };
+    const timeoutMs = timeoutOf(options, this.#timeoutMs);
+    const patienceMs = Math.min(timeoutMs, membersPatienceMs);
     try {
-      const { payload } = await this.#calls.call(
-        {
-          name: "list the members",
-          method: method.members,
-          write: () => {},
-          read: (body) => memberListOf(fromUtf8(body.bytes())),
-          attemptMs: attemptTimeoutMs,
-          redirect,
-        },
-        Math.min(timeoutOf(options, this.#timeoutMs), membersPatienceMs),
-        options.signal,
-      );
-      return payload;
+      return (await this.#calls.call({ ...listRequest, redirect }, patienceMs, options.signal)).payload;
     } catch (error) {
-      if (listFromFollower === undefined || this.#calls.isClosed || options.signal?.aborted) throw error;
-      return listFromFollower;
+      if (this.#calls.isClosed || options.signal?.aborted) throw error;
+      if (listFromFollower !== undefined) return listFromFollower;
+      if (timeoutMs === patienceMs || !(error instanceof KVError) || error.code !== "Deadline") throw error;
     }
+    return (await this.#calls.call(listRequest, timeoutMs - patienceMs, options.signal)).payload;
   }
 
   async change(

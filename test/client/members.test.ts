@@ -37,6 +37,20 @@ test("members() returns the list of another node when the client cannot reach a 
   await cluster.close();
 });
 
+test("members() waits for its whole time limit when no server answers at first", async () => {
+  const cluster = new FakeCluster(1);
+  const server = cluster.servers[0]!;
+  server.handle = () => {};
+  const list = cluster.client.members({ timeoutMs: 15_000 });
+  const call = new Call(cluster, list);
+  await cluster.run(4000);
+  expect(call.isSettled).toBe(false);
+  tellMembers(server, true);
+  await cluster.run(5000);
+  expect((await list).leader).toBe(server.name);
+  await cluster.close();
+});
+
 test("members() says how much of the log each member has, and the client learns the addresses", async () => {
   const cluster = new FakeCluster(3);
   const [first, second] = cluster.servers as [FakeServer, FakeServer];
