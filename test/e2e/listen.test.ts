@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { BunClock } from "../../src/env/bun-clock.ts";
 import { BunNet } from "../../src/env/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
+import { supportedLevel } from "../../src/kv/level.ts";
 import { statusOf } from "../../src/kv/result-status.ts";
 import type { ByteWriter } from "../../src/lib/codec.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
@@ -58,7 +59,7 @@ test("a cluster forms, changes its leader, and shows the addresses where its ser
 /** Makes a connection to server `index` that says hello with these fields. */
 function endWith(index: number, fields: { nodeId: string; clusterId: string; address: string }): ClientEnd {
   const start = { boot: { number: 1, id: "00000000000000fe" }, term: 0, index: 0 };
-  const hello = makeHello({ ...fields, role: "peer", purpose: "control", start });
+  const hello = makeHello({ ...fields, role: "peer", purpose: "control", start, level: supportedLevel });
   return dial(index, hello);
 }
 

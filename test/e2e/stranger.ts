@@ -1,4 +1,5 @@
 import type { Socket } from "bun";
+import { supportedLevel } from "../../src/kv/level.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 import { beginFrame, endFrame, type FrameKind, frameKind } from "../../src/rpc/frame.ts";
 import { encodeHello, type Hello, makeHello, noId } from "../../src/rpc/hello.ts";
@@ -64,9 +65,11 @@ export function frame(
   return writer.take();
 }
 
+/** The hello of a peer names the level of this build. With a lower level, the server would refuse the peer at once. */
 export function hello(fields: Partial<Hello> = {}): Uint8Array {
   const base = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
-  return frame(frameKind.hello, 0, (writer) => encodeHello(writer, { ...base, ...fields }), 0);
+  const level = fields.role === "peer" ? { level: supportedLevel } : {};
+  return frame(frameKind.hello, 0, (writer) => encodeHello(writer, { ...base, ...level, ...fields }), 0);
 }
 
 export const getOf = (key: string, requestId: number) =>

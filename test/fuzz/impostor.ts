@@ -5,6 +5,7 @@
  */
 import type { Prng } from "../../src/env/prng.ts";
 import { encodeCommand } from "../../src/kv/command.ts";
+import { supportedLevel } from "../../src/kv/level.ts";
 import { type Bytes, concatBytes, emptyBytes } from "../../src/lib/bytes.ts";
 import type { Entry, Message, NodeId } from "../../src/raft/types.ts";
 import { encodeMembers } from "../../src/replica/members/members.ts";
@@ -28,7 +29,14 @@ class Impostor {
   #send: (bytes: Bytes) => void = () => {};
 
   constructor(world: World, purpose: "control" | "bulk", clusterId: string) {
-    const hello = makeHello({ role: "peer", purpose, clusterId, nodeId: other, start });
+    const hello = makeHello({
+      role: "peer",
+      purpose,
+      clusterId,
+      nodeId: other,
+      start,
+      level: supportedLevel,
+    });
     const parser = new FrameParser(frameBodyBytesMax);
     const { host, port } = world.machines[0]!.address;
     world.net.connect(
@@ -129,6 +137,10 @@ async function run(prng: Prng): Promise<void> {
     control: new Impostor(world, "control", clusterId),
     bulk: new Impostor(world, "bulk", clusterId),
   };
+  for (const impostor of Object.values(impostors)) {
+    await world.until(() => impostor.reply !== undefined, "the answer to the hello of an impostor");
+    ensure(impostor.reply!.text === "", `the node accepts the connection: ${impostor.reply!.text}`);
+  }
   const client = new RawClient(world, machine!);
   const status = client.call(method.status, 5_000, () => {});
   await world.until(() => status.value !== undefined, "the status");
