@@ -7,6 +7,9 @@ STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 SOURCES := $(shell find src -name '*.ts' 2>/dev/null)
+TEST := $(BUN) test --timeout 120000
+# No other test runs beside these: they measure time or memory, or use the default ports.
+ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-data bench-operations clean
@@ -43,10 +46,11 @@ run: dist/kvraft ## Build, start a three-node cluster on this machine, and open 
 test: check unit e2e ## Everything that must pass: check, unit, e2e
 
 unit: $(STAMP) ## Tests of the parts, in process, and the simulator with its canaries
-	$(BUN) test --timeout 120000 test --path-ignore-patterns 'test/{e2e,chaos,programs}/**'
+	$(TEST) --parallel=2 test --path-ignore-patterns 'test/{e2e,chaos,programs}/**'
 
 e2e: dist/kvraft ## Tests of the built binary: kill -9, damage, the README's commands
-	$(BUN) test --timeout 120000 test/e2e test/chaos test/programs
+	$(TEST) --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE))
+	$(TEST) $(ALONE)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/sim/main.ts

@@ -108,12 +108,12 @@ for (const [name, [count, number, write]] of Object.entries(bursts))
     for (let id = 1; rest.length > 0 || performance.now() - quietAtMs < 500; id++) {
       const sent = rest.length > 0 ? sender!.send(rest) : 0;
       if (sent > 0) rest = rest.subarray(sent);
-      if (sender!.received > heard || sent > 0) quietAtMs = performance.now();
-      heard = sender!.received;
       const [askedMs, had] = [processorMs(), other!.received];
       other!.send(getOf("key", id));
       while (other!.received === had && !other!.isClosed) await Bun.sleep(0);
       waits.push(processorMs() - askedMs);
+      if (sender!.received > heard || sent > 0) quietAtMs = performance.now();
+      heard = sender!.received;
     }
     const longestMs = Math.max(...waits);
     const tookMs = processorMs() - startedMs;

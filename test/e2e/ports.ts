@@ -1,3 +1,7 @@
+const portsPerWorker = 5000;
+/** Test files that run at the same time use different ports. Otherwise one could take the port of a stopped node of another. */
+const firstPort = 10_000 + (Number(process.env["BUN_TEST_WORKER_ID"] ?? 0) % 4) * portsPerWorker;
+
 /**
  * Returns free ports. They are lower than the ports that the system uses for outgoing connections. Otherwise an outgoing
  * connection could take the port of a node that is down, or even connect to itself.
@@ -5,7 +9,7 @@
 export function freePorts(count: number): number[] {
   const ports: number[] = [];
   while (ports.length < count) {
-    const port = 10_000 + Math.floor(Math.random() * 20_000);
+    const port = firstPort + Math.floor(Math.random() * portsPerWorker);
     if (!ports.includes(port) && !given.has(port) && isPortFree(port)) ports.push(port);
   }
   for (const port of ports) given.add(port);
