@@ -12,7 +12,7 @@ TEST := $(BUN) test --timeout 120000
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-data bench-operations clean
+.PHONY: FORCE help build run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-operations clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -84,6 +84,9 @@ bench: dist/kvraft ## Throughput and latency of three nodes with sync on, beside
 
 bench-store: $(STAMP) ## The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 	@$(BUN) test/bench/store.ts
+
+bench-compression: $(STAMP) ## What the compression of the embedded store saves and costs: KEYS=300000, BLOCK=4096
+	@$(BUN) test/bench/compression.ts
 
 bench-data: dist/kvraft ## Scans, transactions, the history, list, export and import: KEYS=1000000, ROUNDS=5, ONLY=scan,list
 	@$(BUN) test/bench/data.ts

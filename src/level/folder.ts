@@ -1,11 +1,13 @@
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
+import { isRunName, manifestPath } from "../leveldb/folder-names.ts";
 import { refuseForeignFolder, refuseServerFolder } from "../leveldb/foreign-folder.ts";
+import { beginsAsManifest } from "../leveldb/manifest.ts";
 import { storeExists } from "../leveldb/run/run-folder.ts";
 import { KvraftError } from "../lib/error.ts";
 import { logFilesIn } from "./log-record.ts";
 
-/** Returns the absolute path of a folder. Throws if the folder belongs to Google's LevelDB or to a server of kvraft. */
+/** Returns the absolute path of a folder. Throws if the folder belongs to another program or to a server of kvraft. */
 export function ownFolder(env: EmbeddedEnv, location: string, action: string): string {
   if (typeof location !== "string" || location === "")
     throw new KvraftError(
@@ -15,7 +17,19 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
   const folder = env.absolute(location);
   refuseForeignFolder(env.disk, folder, action);
   refuseServerFolder(env.disk, folder, action);
+  refuseOtherManifest(env, folder, action);
   return folder;
+}
+
+/** Many programs have a file with the name MANIFEST. Only beside runs or a log can it be the damaged one of a database. */
+function refuseOtherManifest({ disk }: EmbeddedEnv, folder: string, action: string): void {
+  if (disk.list(folder).some(isRunName) || logFilesIn(disk, folder).length > 0) return;
+  const manifest = disk.read(manifestPath(folder));
+  if (manifest === undefined || beginsAsManifest(manifest)) return;
+  throw new KvraftError(
+    "FORMAT",
+    `Cannot ${action} "${folder}": its file MANIFEST belongs to another program; nothing was changed; check the path`,
+  );
 }
 
 /** Throws CORRUPTION if only the log of a database is left. An open must not take such a folder for an empty one. */

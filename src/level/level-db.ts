@@ -32,7 +32,7 @@ export interface WriteOptions {
 
 export interface ReadOptions {
   /** Reads this state instead of the present one. */
-  readonly snapshot?: Snapshot | undefined;
+  readonly snapshot?: Snapshot | null | undefined;
   /** Whether the blocks that are read go into the cache. Default: true for a get, false for an iterator. */
   readonly fillCache?: boolean | undefined;
   /** Has no effect, because every read checks its checksums. */
@@ -95,13 +95,13 @@ export class LevelDB {
   static repair(folder: string, options: Options = {}): RepairReport {
     const env = envOf(options);
     const path = ownFolder(env, folder, "repair");
-    return repairStore(env, path, storeOptionsOf(options), new DamagedLog(env.disk, path));
+    return repairStore(env, path, storeOptionsOf(options, env.clock), new DamagedLog(env.disk, path));
   }
 
   private constructor(folder: string, options: Options) {
     const env = envOf(options);
     this.#clock = env.clock;
-    this.#logged = new LoggedStore(env, ownFolder(env, folder, "open"), storeOptionsOf(options));
+    this.#logged = new LoggedStore(env, ownFolder(env, folder, "open"), storeOptionsOf(options, env.clock));
     this.#store = this.#logged.store;
     this.#writes = new GroupCommit(this.#logged, env.clock);
   }
@@ -142,7 +142,7 @@ export class LevelDB {
   write(batch: WriteBatch, options?: WriteOptions): void {
     this.#checkBatch(batch);
     try {
-      this.#writes.write(batch, Boolean(options?.sync));
+      this.#writes.write(batch, needsSync(options));
     } catch (error) {
       throw withEmbeddedAdvice(error);
     }
@@ -155,7 +155,7 @@ export class LevelDB {
   writeAsync(batch: WriteBatch, options?: WriteOptions): Promise<void> {
     try {
       this.#checkBatch(batch);
-      return Promise.resolve(this.#writes.writeAsync(batch, Boolean(options?.sync)));
+      return Promise.resolve(this.#writes.writeAsync(batch, needsSync(options)));
     } catch (error) {
       return Promise.reject(withEmbeddedAdvice(error));
     }
@@ -193,20 +193,20 @@ export class LevelDB {
 
   /**
    * Flushes the write buffer, and frees the space of deleted and overwritten values from `begin` to `end`. Both are
-   * included, and undefined means no limit. Throws as `write` does.
+   * included, and null or undefined means no limit. Throws as `write` does.
    */
-  compactRange(begin?: Data, end?: Data): void {
+  compactRange(begin?: Data | null, end?: Data | null): void {
     try {
-      for (const _ of this.#compaction(begin, end)) this.#store.pause(retryMs);
+      for (const _ of this.#compaction(begin ?? undefined, end ?? undefined)) this.#store.pause(retryMs);
     } catch (error) {
       throw withEmbeddedAdvice(error);
     }
   }
 
   /** Does the same as `compactRange`, while reads, writes and the event loop go on. */
-  async compactRangeAsync(begin?: Data, end?: Data): Promise<void> {
+  async compactRangeAsync(begin?: Data | null, end?: Data | null): Promise<void> {
     try {
-      for (const _ of this.#compaction(begin, end)) {
+      for (const _ of this.#compaction(begin ?? undefined, end ?? undefined)) {
         await new Promise<void>((resolve) => this.#clock.after(retryMs, resolve));
         this.#checkOpen();
         this.#store.pause(0);
@@ -255,7 +255,12 @@ export class LevelDB {
   /** Returns undefined for the default options, because the store has a faster path for them. */
   #readOptions(options: ReadOptions | undefined): StoreReadOptions | undefined {
     const fillCache = options?.fillCache;
-    if (options?.snapshot === undefined) return fillCache === undefined ? undefined : { fillCache };
+    if (typeof options === "object" && options !== null && Symbol.dispose in options)
+      throw new KvraftError(
+        "INVALID_ARGUMENT",
+        "Cannot read: a snapshot stands in the place of the options; pass { snapshot }",
+      );
+    if (!options?.snapshot) return fillCache === undefined ? undefined : { fillCache };
     this.#checkOpen();
     const snapshot = this.#snapshots.get(options.snapshot);
     if (snapshot !== undefined) return { snapshot, fillCache };
@@ -280,4 +285,12 @@ export class LevelDB {
     if (this.#isClosed)
       throw new KvraftError("CLOSED", "Cannot use the database: it was closed; open it again");
   }
+}
+
+function needsSync(options: WriteOptions | undefined): boolean {
+  if (options === undefined || typeof options === "object") return Boolean(options?.sync);
+  throw new KvraftError(
+    "INVALID_ARGUMENT",
+    `Cannot write: the options are a ${typeof options}; pass { sync: true }, or nothing`,
+  );
 }

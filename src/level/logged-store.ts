@@ -5,7 +5,7 @@ import type { WriteBatch } from "../leveldb/write-batch.ts";
 import { KvraftError } from "../lib/error.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { refuseLoneLog } from "./folder.ts";
-import { appliedOf, recover, smallLogBytesMax } from "./recovery.ts";
+import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax } from "./recovery.ts";
 import type { WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
@@ -32,13 +32,19 @@ export class LoggedStore {
     const flushed = (): void => {
       if (isRecovered) this.#dropFlushedLog();
     };
-    this.store = Store.open(env, folder, { ...options, flushed });
+    let checked: CheckedLog | undefined;
+    const checkLog = (sequence: number): void => {
+      checked = readCheckedLog(env.disk, folder, sequence, options);
+    };
+    this.store = Store.open(env, folder, { ...options, flushed, checkLog });
     try {
-      this.#log = recover(env, folder, this.store);
+      this.#log = recover(env, folder, this.store, checked!);
     } catch (error) {
       this.store.close();
       throw error;
     }
+    // The store keeps `flushed`, and with it the variables of this call.
+    checked = undefined;
     isRecovered = true;
   }
 

@@ -1,3 +1,4 @@
+import type { Clock } from "../env/clock.ts";
 import { type EmbeddedEnv, embeddedEnv } from "../env/embedded-env.ts";
 import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
 import { wrongOption } from "../leveldb/settings.ts";
@@ -9,7 +10,7 @@ export interface Options {
   readonly createIfMissing?: boolean | undefined;
   /** Throws EXISTS if the database exists. Default: false. */
   readonly errorIfExists?: boolean | undefined;
-  /** Reads and checks all files during the open. Every read checks what it reads in any case. Default: false. */
+  /** Checks all files during the open, and refuses every gap in the log. Reads check in any case. Default: false. */
   readonly paranoidChecks?: boolean | undefined;
   /** Bytes of writes that are collected in memory for one flush. Up to three such buffers exist. Default: 16 MiB. */
   readonly writeBufferSize?: number | undefined;
@@ -27,7 +28,7 @@ export interface Options {
   readonly compression?: boolean | "none" | "prefixes" | "zstd" | undefined;
   /** The level of zstd. Default: 1. */
   readonly compressionLevel?: number | undefined;
-  /** Gets one line for each event that an operator may want to know. Default: the lines are dropped. */
+  /** Gets one line for each event that an operator may want to know, in a later turn of the event loop. */
   readonly infoLog?: ((line: string) => void) | undefined;
   /** Replaces the disk, the clock and the threads, for tests. Its interface may change with any version. */
   readonly env?: EmbeddedEnv | undefined;
@@ -46,18 +47,14 @@ export function envOf({ env, maxOpenFiles }: Options): EmbeddedEnv {
 }
 
 /** Translates the options for the store, which checks the rest of them. */
-export function storeOptionsOf(options: Options): StoreOptions {
-  const { compression } = options;
+export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
+  const { compression, infoLog } = options;
+  checkKinds(options);
   checkRange("writeBufferSize", options.writeBufferSize, writeBufferBytesMin, writeBufferBytesMax);
   // The store would report these three under other names.
   checkRange("cacheSize", options.cacheSize, 0, 64 * 1024 ** 3);
   checkRange("blockSize", options.blockSize, 1024, 1024 ** 2);
-  checkRange("maxFileSize", options.maxFileSize, 0, 4 * 1024 ** 3);
-  if ("comparator" in options && options.comparator !== undefined)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      "Cannot use a comparator: keys are always in the order of their bytes; encode the keys so that this order fits",
-    );
+  checkRange("maxFileSize", options.maxFileSize, 1024, 4 * 1024 ** 3);
   return {
     createIfMissing: options.createIfMissing ?? false,
     errorIfExists: options.errorIfExists ?? false,
@@ -69,9 +66,35 @@ export function storeOptionsOf(options: Options): StoreOptions {
     filterBitsPerKey: options.filterBitsPerKey,
     compression: typeof compression === "boolean" ? (compression ? "zstd" : "none") : compression,
     compressionLevel: options.compressionLevel,
-    report: options.infoLog ?? (() => {}),
+    // The store reports in the middle of its calls. There, a function that throws or writes would break the call.
+    report: (line) => infoLog && clock.soon(() => infoLog(line)),
     acceptsRepaired: true,
   };
+}
+
+const types = {
+  createIfMissing: "boolean",
+  errorIfExists: "boolean",
+  paranoidChecks: "boolean",
+  infoLog: "function",
+};
+
+/** Options of other databases that must not be ignored, with the reason why they do not exist here. */
+const refused = {
+  comparator: "keys are always in the order of their bytes; encode the keys so that this order fits",
+  sync: "it belongs to a write; pass { sync: true } to each write that needs it",
+  readOnly: "every open may write to the folder; open a copy",
+};
+
+/** Other unknown names are allowed, because abstract-level and its plugins pass their own options along. */
+function checkKinds(options: Options): void {
+  for (const [name, type] of Object.entries(types)) {
+    const value: unknown = Reflect.get(options, name) ?? undefined;
+    if (value !== undefined && typeof value !== type) throw wrongOption(name, value, `a ${type}`);
+  }
+  for (const [name, reason] of Object.entries(refused))
+    if (Reflect.get(options, name))
+      throw new KvraftError("INVALID_ARGUMENT", `Cannot use the option ${name}: ${reason}`);
 }
 
 function checkRange(name: string, value: number | undefined, min: number, max: number): void {

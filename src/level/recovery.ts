@@ -3,6 +3,7 @@ import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
 import type { LevelDB as Store } from "../leveldb/level-db.ts";
 import type { Applied } from "../leveldb/manifest.ts";
+import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
 import { WriteBatch } from "../leveldb/write-batch.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -18,14 +19,52 @@ export function appliedOf(store: Store): Applied {
 /** A log of at most this many bytes is copied instead of flushed. That takes less time than the start of the worker. */
 export const smallLogBytesMax = 256 * 1024;
 
+/** The files of a log, their size in bytes, and the writes that follow the flushed state without a gap. */
+export interface CheckedLog {
+  readonly files: readonly LogFile[];
+  readonly bytes: number;
+  readonly writes: readonly Bytes[];
+}
+
+/**
+ * Reads the log of a store that has the writes up to `flushed`, and changes nothing. Stops at the first write that is
+ * missing, so a crash loses only the last writes. Throws CORRUPTION if a record proves that the missing write was durable.
+ * A power cut can explain any other gap, so only paranoid checks refuse it.
+ */
+export function readCheckedLog(
+  disk: Disk,
+  folder: string,
+  flushed: number,
+  options: StoreOptions,
+): CheckedLog {
+  const files = logFilesIn(disk, folder);
+  return decoding(files, () => {
+    const { payloads, synced, bytes } = readLog(disk, files, flushed);
+    const writes: Bytes[] = [];
+    let next = flushed + 1;
+    while (payloads.get(next)?.length) writes.push(payloads.get(next++)!);
+    if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now damaged or missing`);
+    const last = [...payloads.keys()].reduce((a, b) => Math.max(a, b), next);
+    if (last > next) {
+      if (options.paranoidChecks === true)
+        throw new DecodeError(
+          `write ${next} is damaged or missing, and later writes exist (paranoidChecks is true)`,
+        );
+      options.report?.(
+        `Dropped the unsynced writes ${next} to ${last} of "${folder}": the log has lost the first of them`,
+      );
+    }
+    return { files, bytes, writes };
+  });
+}
+
 /**
  * Applies the log to a store that was just opened, makes the result durable in new files, and returns the log for the next
- * writes. Stops at the first write that is missing, so a crash loses only the last writes. Throws CORRUPTION, and keeps the
- * log, if a later record proves that the missing write was durable.
+ * writes.
  */
-export function recover(env: EmbeddedEnv, folder: string, store: Store): WriteAheadLog {
-  const files = logFilesIn(env.disk, folder);
-  const unflushed = replay(env.disk, files, store);
+export function recover(env: EmbeddedEnv, folder: string, store: Store, checked: CheckedLog): WriteAheadLog {
+  const { files } = checked;
+  const unflushed = decoding(files, () => replay(checked, store));
   const log = new WriteAheadLog(env, folder, store.sequence - unflushed.length);
   try {
     copyInto(log, unflushed);
@@ -54,28 +93,32 @@ function copyInto(log: WriteAheadLog, payloads: readonly Bytes[]): void {
  * Removes the log durably. Its files may contain writes behind a gap. New writes get the same numbers, so these files
  * must never come back.
  */
-export function removeLog(disk: Disk, folder: string, files = logFilesIn(disk, folder)): void {
+export function removeLog(
+  disk: Disk,
+  folder: string,
+  files: readonly LogFile[] = logFilesIn(disk, folder),
+): void {
   for (const { path } of files.toReversed()) disk.remove(path);
   disk.syncFolder(folder);
 }
 
 /** Applies the writes before the first gap, and flushes them unless the log is small. Returns the unflushed writes. */
-function replay(disk: Disk, files: readonly LogFile[], store: Store): Bytes[] {
+function replay({ writes, bytes }: CheckedLog, store: Store): readonly Bytes[] {
+  let needsFlush = bytes > smallLogBytesMax;
+  for (const payload of writes) {
+    if (store.isFull) store.flush(appliedOf(store));
+    store.write(WriteBatch.decode(payload));
+    needsFlush ||= store.isFull;
+  }
+  if (!needsFlush) return writes;
+  store.flush(appliedOf(store));
+  return [];
+}
+
+/** Calls `read`, and turns its DecodeError into a CORRUPTION error that names the files. */
+function decoding<Result>(files: readonly LogFile[], read: () => Result): Result {
   try {
-    const { payloads, synced, bytes } = readLog(disk, files, store.sequence);
-    const writes: Bytes[] = [];
-    let next = store.sequence + 1;
-    while (payloads.get(next)?.length) writes.push(payloads.get(next++)!);
-    if (synced >= next) throw new DecodeError(`write ${next} was synced, and is now damaged or missing`);
-    let needsFlush = bytes > smallLogBytesMax;
-    for (const payload of writes) {
-      if (store.isFull) store.flush(appliedOf(store));
-      store.write(WriteBatch.decode(payload));
-      needsFlush ||= store.isFull;
-    }
-    if (!needsFlush) return writes;
-    store.flush(appliedOf(store));
-    return [];
+    return read();
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw corruption(`read the log ${files.map(({ path }) => `"${path}"`).join(", ")}`, error.message, error);

@@ -243,6 +243,11 @@ export function decodeManifest(bytes: Bytes, path: string): Manifest {
   return decodeBody(reader, format);
 }
 
+/** Whether the bytes begin as a MANIFEST does. An empty file counts, too. */
+export function beginsAsManifest(bytes: Bytes): boolean {
+  return bytes.subarray(0, magic.length).every((byte, at) => byte === magic[at]);
+}
+
 function decodeBody(reader: ByteReader, format: number): Manifest {
   const nextNumber = reader.varint();
   const sequence = reader.varint();

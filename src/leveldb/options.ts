@@ -72,6 +72,11 @@ export interface LevelDBOptions {
    * store them. A crash loses the writes since the last flush. Default: false.
    */
   readonly autoFlush?: boolean;
+  /**
+   * Called with the last durable sequence number when the folder is locked, and before `open` removes left-over files. The
+   * owner throws if its log does not continue this state.
+   */
+  readonly checkLog?: (sequence: number) => void;
   /** Called each time a sealed memtable has become durable, after `applied` has changed. */
   readonly flushed?: () => void;
   /** Called with each message for the operator. A message is one line. */

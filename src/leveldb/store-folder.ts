@@ -35,12 +35,14 @@ export function openFolder<Store>(
     if (RepairFiles.unfinished(env.disk, folder) !== undefined)
       throw corruption(`open "${folder}"`, "a repair was interrupted");
     if (!storeExists(env.disk, folder)) createStore(env.disk, folder);
-    if (readManifest(env.disk, folder).isRepaired === true && options.acceptsRepaired !== true)
+    const { isRepaired, sequence } = readManifest(env.disk, folder);
+    if (isRepaired === true && options.acceptsRepaired !== true)
       throw corruption(
         `open "${folder}"`,
         "the store was repaired, so it may lack writes that were confirmed",
       );
     if (options.paranoidChecks === true) checkEverything(env, folder);
+    options.checkLog?.(sequence);
     return open(lock);
   } catch (error) {
     lock.release();

@@ -48,19 +48,12 @@ export class WriteBatch {
   put(key: Bytes | string, value: Bytes | string): this {
     checkType(key, "key");
     checkType(value, "value");
-    this.#writer.u8(putKind);
-    this.#add(key);
-    this.#add(value);
-    this.#count++;
-    return this;
+    return this.#addOperation(key, value);
   }
 
   delete(key: Bytes | string): this {
     checkType(key, "key");
-    this.#writer.u8(deleteKind);
-    this.#add(key);
-    this.#count++;
-    return this;
+    return this.#addOperation(key, undefined);
   }
 
   clear(): void {
@@ -79,9 +72,24 @@ export class WriteBatch {
     readOperations(this.encoded(), handler);
   }
 
-  /** Returns the bytes of the batch without a copy. They are valid until the batch changes. */
+  /** Returns the bytes of the batch without a copy. They are valid until the batch changes, and must not be changed. */
   encoded(): Bytes {
     return this.#writer.view();
+  }
+
+  #addOperation(key: Bytes | string, value: Bytes | string | undefined): this {
+    const { length } = this.#writer;
+    try {
+      this.#writer.u8(value === undefined ? deleteKind : putKind);
+      this.#add(key);
+      if (value !== undefined) this.#add(value);
+    } catch (error) {
+      // The memory has run out, or the caller has moved its bytes to another thread.
+      this.#writer.shorten(length);
+      throw error;
+    }
+    this.#count++;
+    return this;
   }
 
   #add(content: Bytes | string): void {
