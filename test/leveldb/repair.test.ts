@@ -5,6 +5,7 @@ import { BunDisk } from "../../src/env/bun-disk.ts";
 import type { Disk } from "../../src/env/disk.ts";
 import { SqliteTables } from "../../src/env/sqlite-tables.ts";
 import type { Tables } from "../../src/env/tables.ts";
+import { checkStore } from "../../src/leveldb/check/check-store.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import { readManifest } from "../../src/leveldb/manifest.ts";
 import type { LevelDBOptions } from "../../src/leveldb/options.ts";
@@ -127,6 +128,10 @@ test("a repaired store is refused with the options of a server, also after later
   store.compactRange();
   store.close();
   expect(failureOf(() => LevelDB.open(env, folder)).message).toContain("the store was repaired");
+  const check = checkStore(env, folder);
+  let step = check.next();
+  while (step.done !== true) step = check.next();
+  expect(step.value.findings).toMatchObject([{ found: "a store that was repaired" }]);
 });
 
 test("a second repair keeps the files of the first, and destroy removes all of them", () => {

@@ -51,22 +51,33 @@ export interface CheckEnv {
 
 /**
  * Checks the store in a folder, and yields the progress in bytes. The result lists each damage as a `Finding`. Throws
- * only if the folder cannot be listed.
+ * only if the folder cannot be listed. An earlier repair is a finding, too, unless `acceptsRepaired` is true.
  */
-export function* checkStore(env: CheckEnv, folder: string): Generator<Progress, StoreCheck> {
+export function* checkStore(
+  env: CheckEnv,
+  folder: string,
+  acceptsRepaired = false,
+): Generator<Progress, StoreCheck> {
   const findings: Finding[] = [];
   const names = env.disk.list(folder);
   const manifest = findManifest(env.disk, folder, names, findings);
   if (manifest !== undefined) {
+    if (manifest.isRepaired === true && !acceptsRepaired)
+      findings.push({
+        code: "CORRUPTION",
+        file: manifestPath(folder),
+        found: "a store that was repaired",
+        wanted: "a store with all confirmed writes",
+      });
     checkRuns(manifest, folder, findings);
     yield* checkFiles(env, folder, manifest, findings);
   }
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
-/** Runs `checkStore` to its end, and returns the findings. */
+/** Runs `checkStore` to its end, and returns the present damage. */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
-  const check = checkStore(env, folder);
+  const check = checkStore(env, folder, true);
   for (;;) {
     const step = check.next();
     if (step.done === true) return step.value.findings;
