@@ -31,6 +31,11 @@ const looksPerLeast = 12;
 const heldLeasts = 10;
 /** Clients that read old revisions delay the compaction only until the history has this many times `History.bytes`. */
 const heldBytesFactor = 2;
+/**
+ * A new leader does not know which revisions the clients of the old leader were reading. So it treats all revisions as in
+ * use for this part of `History.leastMs`. In this time the clients find the new leader and read again.
+ */
+const newLeaderLeasts = 0.5;
 
 /**
  * Decides how much of the past the cluster keeps. The leader proposes the command `compact`, which makes a later revision
@@ -47,6 +52,8 @@ export class HistoryCompaction {
   readonly #followers = new Map<NodeId, { readonly revision: number; readonly atMs: number }>();
   #heardTerm = 0;
   #lookedAtMs = 0;
+  /** The last term in which this node has led, and the time at which it began to lead. */
+  #leading = { term: 0, sinceMs: 0 };
   /** The last error of the store, which is logged only once. */
   #problem = "";
   /** The value of `compactRevision` when this node last asked its store to write a run, and the time of that request. */
@@ -82,11 +89,12 @@ export class HistoryCompaction {
 
   /** Proposes a compaction when that is due, and frees space after one. Called several times a second. */
   check(): void {
-    const { clock, history, machine, driver, time } = this.#options;
+    const { clock, history, machine, raft, driver, time } = this.#options;
     if (machine.level < historyLevel) return;
     const nowMs = clock.monotonicMs();
     this.#freeSpace(nowMs);
     if (!driver.isReady) return;
+    if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
     if (nowMs - this.#lookedAtMs < history.leastMs / looksPerLeast) return;
     this.#lookedAtMs = nowMs;
     try {
@@ -120,7 +128,7 @@ export class HistoryCompaction {
 
   /** Returns the oldest revision that should stay readable. */
   #oldestToKeep(): number {
-    const { history, machine, time } = this.#options;
+    const { clock, history, machine, time } = this.#options;
     const { revisions, ageMs, bytes, leastMs } = history;
     const nowMs = time.leaseMs;
     const unneeded = Math.max(
@@ -129,7 +137,8 @@ export class HistoryCompaction {
       machine.revisionBeforeBytes(bytes),
     );
     const wanted = Math.min(unneeded, machine.revisionAt(nowMs - leastMs));
-    const inUse = Math.min(this.inUse.oldest, ...this.#followersInUse());
+    const isNewLeader = clock.monotonicMs() - this.#leading.sinceMs < newLeaderLeasts * leastMs;
+    const inUse = isNewLeader ? 0 : Math.min(this.inUse.oldest, ...this.#followersInUse());
     if (inUse >= wanted) return wanted;
     const latest = Math.max(
       machine.revisionAt(machine.timeOf(wanted) - heldLeasts * leastMs),
