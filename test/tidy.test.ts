@@ -20,6 +20,7 @@ const layers: Record<string, readonly string[]> = {
   service: ["lib", "env", "raft", "leveldb", "kv", "rpc", "config", "replica"],
   server: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config", "replica", "service"],
   client: ["lib", "env", "rpc", "kv", "config"],
+  "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
   cli: ["lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
 };
@@ -140,6 +141,7 @@ test("every file is used", () => {
     "src/level/kvraft-level.ts",
     "src/level/worker.ts",
     "src/client/kv-client.ts",
+    "src/cluster-level/cluster-level.ts",
     "src/raft/invariants.ts",
     "src/raft/describe.ts",
   ];

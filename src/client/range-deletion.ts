@@ -79,7 +79,7 @@ function isTooMuch(error: unknown): boolean {
 }
 
 /** Returns the error of a call that has deleted some slices and cannot delete the rest. */
-function incomplete(error: unknown, count: number): unknown {
+export function incomplete(error: unknown, count: number): unknown {
   if (!(error instanceof KVError)) return error;
   const text = `${count} keys of the range were deleted, and then the call failed; repeat it to delete the rest`;
   return new KVError("unknown", error.code, `${text}: ${error.message}`);

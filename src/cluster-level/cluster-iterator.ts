@@ -1,0 +1,42 @@
+import { AbstractIterator } from "abstract-level";
+import type { Bytes } from "../lib/bytes.ts";
+import type { HeldRevision } from "./held-revision.ts";
+import { asBuffer, type KeySpace } from "./key-space.ts";
+import { throwForLevel } from "./level-error.ts";
+import type { RangeCursor } from "./range-cursor.ts";
+
+/** A cursor, and the revision that is held for it. `held` is undefined when the cursor reads a snapshot. */
+export interface OpenCursor {
+  readonly cursor: RangeCursor;
+  readonly held: HeldRevision | undefined;
+}
+
+/** An iterator of Level. abstract-level makes the iterators of only keys and of only values from it. */
+export class ClusterIterator extends AbstractIterator<object, Buffer, Buffer> {
+  readonly #space: KeySpace;
+  readonly #open: OpenCursor;
+
+  constructor(database: object, options: object, space: KeySpace, open: OpenCursor) {
+    super(database, options);
+    this.#space = space;
+    this.#open = open;
+  }
+
+  protected async _next(): Promise<[Buffer, Buffer] | undefined> {
+    return (await this._nextv(1))[0];
+  }
+
+  protected async _nextv(size: number): Promise<[Buffer, Buffer][]> {
+    const rows = await this.#open.cursor.take(size).catch(throwForLevel);
+    return rows.map(({ key, value }) => [this.#space.levelKey(key), asBuffer(value)]);
+  }
+
+  protected _seek(target: Bytes): void {
+    this.#open.cursor.seek(this.#space.clusterKey(target));
+  }
+
+  protected async _close(): Promise<void> {
+    this.#open.cursor.endScan();
+    this.#open.held?.release();
+  }
+}

@@ -1,0 +1,245 @@
+/**
+ * A kvraft cluster as a database of the Level ecosystem, importable as `kvraft/cluster-level` on Bun and on Node.js.
+ *
+ * @example
+ * const db = new KvraftClusterLevel("kvraft://db1:5001,db2:5001,db3:5001", { valueEncoding: "json" });
+ * await db.sublevel("users").put("ada", "Ada Lovelace");
+ * await db.close();
+ *
+ * @module
+ */
+import { type AbstractDatabaseOptions, AbstractLevel } from "abstract-level";
+import { keysPerSliceMax } from "../client/client-limits.ts";
+import { checkServers, shown } from "../client/given-options.ts";
+import { keyOf } from "../client/given-range.ts";
+import {
+  type BatchChange,
+  type GivenBytes,
+  KVClient,
+  type KVClientOptions,
+  makeKVClient,
+  type ReadOptions,
+} from "../client/kv-client.ts";
+import { incomplete } from "../client/range-deletion.ts";
+import { realClientEnv } from "../env/client-env.ts";
+import type { Clock } from "../env/clock.ts";
+import { type Bytes, copyBytes } from "../lib/bytes.ts";
+import { CallOrder } from "./call-order.ts";
+import { ClusterIterator, type OpenCursor } from "./cluster-iterator.ts";
+import { ClusterSnapshot } from "./cluster-snapshot.ts";
+import { HeldRevision, presentRevision } from "./held-revision.ts";
+import { asBuffer, type Bounds, KeySpace } from "./key-space.ts";
+import { throwForLevel } from "./level-error.ts";
+import { RangeCursor } from "./range-cursor.ts";
+
+export type { ClusterSnapshot };
+
+/** `timeoutMs` and `clusterId` apply to the client that the database makes for a URL. */
+export interface ClusterLevelOptions<Key = string, Value = string>
+  extends AbstractDatabaseOptions<Key, Value>,
+    KVClientOptions {
+  /** The database consists of the keys of the cluster that begin with this prefix. Default: all keys. */
+  readonly prefix?: GivenBytes;
+}
+
+interface LevelRead {
+  readonly snapshot?: unknown;
+}
+
+interface LevelRange extends LevelRead, Bounds {
+  readonly reverse: boolean;
+  /** -1 stands for no limit. */
+  readonly limit: number;
+  readonly values?: boolean;
+  readonly signal?: AbortSignal;
+}
+
+type LevelOperation =
+  | { readonly type: "put"; readonly key: Bytes; readonly value: Bytes }
+  | { readonly type: "del"; readonly key: Bytes };
+
+const manifest = {
+  encodings: { buffer: true },
+  permanence: true,
+  seek: true,
+  has: true,
+  streams: true,
+  implicitSnapshots: true,
+  explicitSnapshots: true,
+  signals: { iterators: true },
+};
+
+/**
+ * A Level database whose data is in a kvraft cluster. Any number of programs may use the same data at the same time.
+ *
+ * - A write resolves when a majority of the servers has synced it. It is applied once, also when the leader changes.
+ * - A batch is one transaction, with at most 10,000 operations and 16 MiB.
+ * - A read sees every write that was acknowledged before it, and no write that this database gets after it.
+ * - The servers keep the state of an open snapshot or iterator for 10 minutes. Later a read may fail with `ErrCompacted`.
+ * - Other failures are a KVError with the code `LEVEL_CONNECTION_LOST` or `LEVEL_REMOTE_ERROR`, and with an `outcome`.
+ */
+export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLevel<
+  Bytes | string,
+  Key,
+  Value
+> {
+  readonly #cluster: string | KVClient;
+  readonly #options: KVClientOptions;
+  readonly #clock: Clock;
+  readonly #space: KeySpace;
+  readonly #order = new CallOrder();
+  /** `_open` sets the client before abstract-level calls any other method. */
+  #client!: KVClient;
+
+  /**
+   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a client. Several databases may share a client, and none of
+   * them closes it. Throws TypeError when `cluster` or the prefix is not valid.
+   */
+  constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
+    // The checks come first, because the constructor of abstract-level schedules the call of `_open`.
+    if (typeof cluster === "string") checkServers(cluster);
+    else if (!(cluster instanceof KVClient))
+      throw new TypeError(
+        `Cannot use ${shown(cluster)} as a cluster: wanted a URL such as kvraft://db1:5001, or a client`,
+      );
+    const { prefix = "", ...others } = options;
+    const space = new KeySpace(keyOf(prefix));
+    super(manifest, others);
+    this.#cluster = cluster;
+    this.#options = others;
+    this.#clock = (options.env ?? realClientEnv()).clock;
+    this.#space = space;
+  }
+
+  override snapshot(options?: object): ClusterSnapshot {
+    return super.snapshot(options) as ClusterSnapshot;
+  }
+
+  /** Reads once, so that `open` fails when the cluster does not answer. */
+  protected async _open(): Promise<void> {
+    this.#client =
+      typeof this.#cluster === "string" ? makeKVClient(this.#cluster, this.#options) : this.#cluster;
+    try {
+      await presentRevision(this.#client);
+    } catch (error) {
+      await this._close();
+      throwForLevel(error);
+    }
+  }
+
+  protected async _close(): Promise<void> {
+    await this.#order.ended;
+    if (this.#client !== this.#cluster) await this.#client.close();
+  }
+
+  protected async _get(levelKey: Bytes, options: LevelRead): Promise<Bytes | undefined> {
+    const key = this.#space.clusterKey(levelKey);
+    const value = await this.#read(options, (at) => this.#client.getBytes(key, at));
+    return value && asBuffer(value);
+  }
+
+  protected async _getMany(levelKeys: Bytes[], options: LevelRead): Promise<(Bytes | undefined)[]> {
+    const keys = levelKeys.map((key) => this.#space.clusterKey(key));
+    const records = await this.#read(options, (at) => this.#client.getMany(keys, at));
+    return records.map((record) => record && asBuffer(record.value));
+  }
+
+  protected async _has(key: Bytes, options: LevelRead): Promise<boolean> {
+    const range = this.#space.range({ gte: key, lte: key });
+    return (await this.#read(options, (at) => this.#client.count({ ...range, ...at }))) > 0;
+  }
+
+  protected async _hasMany(keys: Bytes[], options: LevelRead): Promise<boolean[]> {
+    return (await this._getMany(keys, options)).map((value) => value !== undefined);
+  }
+
+  protected _put(levelKey: Bytes, given: Bytes): Promise<void> {
+    const [key, value] = [this.#space.clusterKey(levelKey), copyBytes(given)];
+    return this.#write(() => this.#client.put(key, value));
+  }
+
+  protected _del(levelKey: Bytes): Promise<void> {
+    const key = this.#space.clusterKey(levelKey);
+    return this.#write(() => this.#client.delete(key));
+  }
+
+  protected _batch(operations: readonly LevelOperation[]): Promise<void> {
+    const changes = operations.map((operation): BatchChange => {
+      const key = this.#space.clusterKey(operation.key);
+      return operation.type === "del"
+        ? { type: "delete", key }
+        : { type: "put", key, value: copyBytes(operation.value) };
+    });
+    return this.#write(() => this.#client.batch(changes));
+  }
+
+  protected _clear(options: LevelRange): Promise<void> {
+    const range = this.#space.range(options);
+    if (options.limit < 0 && !options.snapshot) return this.#write(() => this.#client.deleteRange(range));
+    return this.#order.other(this.#deleteEach(this.#openCursor({ ...options, values: false })));
+  }
+
+  protected _iterator(options: LevelRange): object {
+    return new ClusterIterator(this, options, this.#space, this.#openCursor(options));
+  }
+
+  protected _snapshot(options: object): ClusterSnapshot {
+    return new ClusterSnapshot(options, this.#hold());
+  }
+
+  #read<T>({ snapshot }: LevelRead, read: (at: ReadOptions) => Promise<T>): Promise<T> {
+    const result = snapshot
+      ? this.#order.other(revisionOf(snapshot).then((revision) => read({ revision })))
+      : this.#order.read(read({}));
+    return result.catch(throwForLevel);
+  }
+
+  /** `send` runs later, so it must use copies of the program's buffers. */
+  async #write(send: () => Promise<unknown>): Promise<void> {
+    await this.#order.write(send).catch(throwForLevel);
+  }
+
+  #hold(signal?: AbortSignal): HeldRevision {
+    const held = new HeldRevision(this.#client, this.#clock, signal);
+    void this.#order.read(held.revision);
+    return held;
+  }
+
+  #openCursor(options: LevelRange): OpenCursor {
+    const { snapshot, reverse, limit, values, signal } = options;
+    const range = this.#space.range(options);
+    const held = snapshot ? undefined : this.#hold(signal);
+    const cursor = new RangeCursor(this.#client, {
+      range,
+      revision: held?.revision ?? revisionOf(snapshot),
+      limit: limit < 0 ? Number.POSITIVE_INFINITY : limit,
+      reverse,
+      keysOnly: values === false,
+      ...(signal && { signal }),
+    });
+    return { cursor, held };
+  }
+
+  /** Deletes the keys that a cursor finds, in one batch after the other. */
+  async #deleteEach({ cursor, held }: OpenCursor): Promise<void> {
+    let count = 0;
+    try {
+      for (;;) {
+        const rows = await cursor.take(keysPerSliceMax);
+        if (rows.length === 0) return;
+        await this.#order.write(() => this.#client.batch(rows.map(({ key }) => ({ type: "delete", key }))));
+        count += rows.length;
+      }
+    } catch (error) {
+      throwForLevel(count === 0 ? error : incomplete(error, count));
+    } finally {
+      cursor.endScan();
+      held?.release();
+    }
+  }
+}
+
+function revisionOf(snapshot: unknown): Promise<number> {
+  if (snapshot instanceof ClusterSnapshot) return snapshot.revision;
+  throw new TypeError(`Cannot read from ${shown(snapshot)}: wanted a snapshot of a KvraftClusterLevel`);
+}

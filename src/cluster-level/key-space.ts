@@ -1,0 +1,55 @@
+import type { GivenRange } from "../client/given-range.ts";
+import { type Bytes, compareBytes } from "../lib/bytes.ts";
+
+/** The bounds of a range as Level gives them. `gte` overrides `gt`, and `lte` overrides `lt`. */
+export type Bounds = Partial<Readonly<Record<"gt" | "gte" | "lt" | "lte", Bytes>>>;
+
+/** A range of keys of the cluster. It includes `start` and excludes `end`. */
+export interface ClusterRange extends GivenRange {
+  readonly prefix: Bytes;
+  readonly start: Bytes;
+  readonly end?: Bytes;
+}
+
+/** Translates between the keys of one database and those of the cluster, which begin with the prefix of the database. */
+export class KeySpace {
+  readonly #prefix: Bytes;
+
+  constructor(prefix: Bytes) {
+    this.#prefix = prefix;
+  }
+
+  /** The result is a copy, so the program may change `levelKey` afterwards. */
+  clusterKey(levelKey: Bytes): Bytes {
+    return Buffer.concat([this.#prefix, levelKey]);
+  }
+
+  levelKey(clusterKey: Bytes): Buffer {
+    return asBuffer(clusterKey, this.#prefix.length);
+  }
+
+  range({ gt, gte, lt, lte }: Bounds): ClusterRange {
+    const prefix = this.#prefix;
+    const start = gte ?? (gt && keyAfter(gt));
+    const end = lte ? keyAfter(lte) : lt;
+    return {
+      prefix,
+      start: start ? this.clusterKey(start) : prefix,
+      ...(end && { end: this.clusterKey(end) }),
+    };
+  }
+}
+
+export function contains({ start, end }: ClusterRange, key: Bytes): boolean {
+  return compareBytes(start, key) <= 0 && (end === undefined || compareBytes(key, end) < 0);
+}
+
+/** Returns the smallest key that is greater than `key`. */
+export function keyAfter(key: Bytes): Bytes {
+  return Buffer.concat([key], key.length + 1);
+}
+
+/** Returns a view of the bytes from the offset `from` on. */
+export function asBuffer(bytes: Bytes, from = 0): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset + from, bytes.length - from);
+}

@@ -1,0 +1,15 @@
+import { KVError } from "../client/kv-error.ts";
+
+/**
+ * Throws an error of the client with the code that Level has for it. The new error keeps `outcome`, and its `cause` is the
+ * error of the client. `ErrCompacted` stays as it is, because Level has no code for a snapshot that is too old.
+ */
+export function throwForLevel(error: unknown): never {
+  if (!(error instanceof KVError) || error.code === "ErrCompacted") throw error;
+  const { outcome, message } = error;
+  const withCode = (code: string) => Object.assign(new KVError(outcome, code, message), { cause: error });
+  if (error.code === "Aborted") throw Object.assign(withCode("LEVEL_ABORTED"), { name: "AbortError" });
+  throw withCode(
+    outcome === "refused" || outcome === "done" ? "LEVEL_REMOTE_ERROR" : "LEVEL_CONNECTION_LOST",
+  );
+}
