@@ -12,7 +12,7 @@ TEST := $(BUN) test --timeout 120000
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-operations clean
+.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-operations clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -38,7 +38,14 @@ dist/.commit: FORCE
 	@mkdir -p dist
 	@echo '$(COMMIT)' | cmp -s - $@ || echo '$(COMMIT)' > $@
 
-build: dist/kvraft ## Build the one binary, dist/kvraft
+dist/.library: $(STAMP) $(SOURCES) tsconfig.json tsconfig.library.json
+	@rm -rf dist/library
+	$(BUN) node_modules/.bin/tsc -p tsconfig.library.json
+	@touch $@
+
+build: dist/kvraft library ## Build the one binary, dist/kvraft, and the library
+
+library: dist/.library ## Compile the library to JavaScript with declarations, which `npm pack` makes a package of
 
 run: dist/kvraft ## Build, start a three-node cluster on this machine, and open a prompt on it
 	@dist/kvraft dev
@@ -48,7 +55,7 @@ test: check unit e2e ## Everything that must pass: check, unit, e2e
 unit: $(STAMP) ## Tests of the parts, in process, and the simulator with its canaries
 	$(TEST) --parallel=2 test --path-ignore-patterns 'test/{e2e,chaos,programs}/**'
 
-e2e: dist/kvraft ## Tests of the built binary: kill -9, damage, the README's commands
+e2e: dist/kvraft library ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(TEST) --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE))
 	$(TEST) $(ALONE)
 

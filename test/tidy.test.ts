@@ -18,7 +18,7 @@ const layers: Record<string, readonly string[]> = {
   config: ["lib"],
   replica: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config"],
   service: ["lib", "env", "raft", "leveldb", "kv", "rpc", "config", "replica"],
-  server: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config", "replica", "service"],
+  server: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "rpc", "config", "level", "replica", "service"],
   client: ["lib", "env", "rpc", "kv", "config"],
   "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
@@ -142,6 +142,8 @@ test("every file is used", () => {
     "src/level/worker.ts",
     "src/client/kv-client.ts",
     "src/cluster-level/cluster-level.ts",
+    "src/server/embedded-server.ts",
+    "src/needs-bun.ts",
     "src/raft/invariants.ts",
     "src/raft/describe.ts",
   ];

@@ -1,10 +1,8 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import { readGivenFile } from "../env/read-given-file.ts";
+import { readConfigFile } from "../env/read-config-file.ts";
 import type { Address } from "../lib/address.ts";
-import { fromUtf8Strict } from "../lib/bytes.ts";
-import { KvraftError } from "../lib/error.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
@@ -26,12 +24,7 @@ export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefi
  * Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
-  const bytes = readGivenFile(path, configBytesMax);
-  if (bytes === undefined)
-    throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": there is no such file`);
-  const text = fromUtf8Strict(bytes);
-  if (text === undefined)
-    throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": it is not UTF-8`);
+  const text = readConfigFile(path, configBytesMax);
   const { servers, clusterId, timeoutMs } = parseClientConfig(text, path);
   const ends = clientEndsOf(servers, realClientEnv(), clusterId);
   for (const end of ends) configuredTimeouts.set(end, timeoutMs);

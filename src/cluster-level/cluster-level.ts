@@ -8,7 +8,7 @@
  *
  * @module
  */
-import { type AbstractDatabaseOptions, AbstractLevel } from "abstract-level";
+import { type AbstractDatabaseHooks, type AbstractDatabaseOptions, AbstractLevel } from "abstract-level";
 import { keysPerSliceMax } from "../client/client-limits.ts";
 import { checkServers, shown } from "../client/given-options.ts";
 import { keyOf } from "../client/given-range.ts";
@@ -83,6 +83,9 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   Key,
   Value
 > {
+  /** With the inherited type, TypeScript would refuse this class where a package wants an AbstractLevel. */
+  // biome-ignore lint/suspicious/noExplicitAny: no other type fits both this class and its base class.
+  declare hooks: AbstractDatabaseHooks<any>;
   readonly #cluster: string | KVClient;
   readonly #options: KVClientOptions;
   readonly #clock: Clock;

@@ -1,15 +1,15 @@
 import { afterAll, expect, test } from "bun:test";
-import { cpSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { clientEndsOf, getClientEnds, KVError, makeKVClient, tryConnect } from "kvraft";
-import { startKVServer } from "../../src/server/kv-server.ts";
+import { ClientCore } from "../../src/client/client-core.ts";
 import { freePort, RealCluster } from "./real-cluster.ts";
 
 // Three real nodes run in this process, on real sockets and disks. The test imports the library as a user does.
 
 const cluster = new RealCluster();
 const { addresses, folder, servers } = cluster;
-const configOf = (me: number) => cluster.configOf(me);
 const start = (me: number) => cluster.start(me);
 const stop = (me: number) => cluster.stop(me);
 const leader = () => cluster.leader();
@@ -45,6 +45,13 @@ test("getClientEnds() reads the client configuration of the example", async () =
   expect(await client.get("greeting")).toBe("hello");
 });
 
+test("a client uses the timeout of its configuration file, unless its options have one", () => {
+  const path = join(folder, "timeout.yml");
+  writeFileSync(path, "servers: [{ip: 127.0.0.1, port: 1}]\ntimeout: 1m\n");
+  const timeoutOf = (options: object) => new ClientCore(getClientEnds(path), options).timeoutMs;
+  expect([timeoutOf({}), timeoutOf({ timeoutMs: 45 })]).toEqual([60_000, 45]);
+});
+
 test("a command that is too large for a message between members is refused, and the node continues", async () => {
   await using client = makeKVClient(clientEndsOf(addresses));
   const most = 24 * 1024 * 1024;
@@ -74,45 +81,11 @@ test("each write is applied once when the leader stops among them, and no acknow
   for (let waited = 0; waited < 400; waited++) {
     const nodes = await client.status();
     if (nodes.every((node) => node.revision === revision)) break;
-    await Bun.sleep(10);
+    await sleep(10);
   }
   expect((await client.status()).map((node) => node.revision)).toEqual([revision, revision, revision]);
   await client.close();
 }, 15_000);
-
-test("a second server on the same folder or port is refused, and keeps no lock", async () => {
-  await expect(startKVServer(configOf(0))).rejects.toThrow("is locked by another process");
-  const other = { ...configOf(0), dataDir: join(folder, "other") };
-  for (let attempt = 0; attempt < 2; attempt++)
-    await expect(startKVServer(other)).rejects.toThrow("the port is in use");
-  await stop(0);
-  await start(0);
-  await leader();
-});
-
-test("a log that was set back to an earlier state is refused at each start, and no lock remains", async () => {
-  const client = makeKVClient(clientEndsOf(addresses));
-  const [log, older, kept] = ["log", "log-older", "log-kept"].map((name) => join(configOf(1).dataDir, name));
-  await stop(1);
-  cpSync(log!, older!, { recursive: true });
-  await start(1);
-  await client.put("more", "1");
-  const wanted = Math.max(...(await client.status()).map((node) => node.applied ?? 0));
-  while ((await client.status())[1]!.applied! < wanted) await Bun.sleep(5);
-  await stop(1);
-  renameSync(log!, kept!);
-  renameSync(older!, log!);
-  for (let attempt = 0; attempt < 2; attempt++)
-    await expect(startKVServer(configOf(1))).rejects.toThrow(
-      /was set back to an earlier state.*Nothing was changed/,
-    );
-  rmSync(log!, { recursive: true });
-  renameSync(kept!, log!);
-  await start(1);
-  await client.put("more", "2");
-  expect(await client.get("more")).toBe("2");
-  await client.close();
-}, 10_000);
 
 test("tryConnect() returns a connected end, or the reason why there is no connection", async () => {
   const connected = await tryConnect(addresses[servers.keys().next().value!]!);

@@ -529,8 +529,8 @@ test("100,000 writes that expire together are all rejected quickly", async () =>
   await cluster.run(400);
   await Promise.all(all);
   expect(outcomes.get("not-done")).toBe(100_000);
-  // The limit is for processor time, because other programs may keep this process waiting.
-  expect(process.cpuUsage(before).user / 1000).toBeLessThan(3000);
+  // The limit is for processor time, because other programs may keep this process waiting. Node.js needs more time.
+  expect(process.cpuUsage(before).user / 1000).toBeLessThan("Bun" in globalThis ? 3000 : 20_000);
   await cluster.close();
 });
 

@@ -1,0 +1,12 @@
+import { fromUtf8Strict } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import { readGivenFile } from "./read-given-file.ts";
+
+/** Returns the text of a configuration file. Throws as `readGivenFile` does, and CONFIG when it is missing or no text. */
+export function readConfigFile(path: string, bytesMax: number): string {
+  const bytes = readGivenFile(path, bytesMax);
+  const text = bytes && fromUtf8Strict(bytes);
+  if (text !== undefined) return text;
+  const problem = bytes === undefined ? "there is no such file" : "it is not UTF-8";
+  throw new KvraftError("CONFIG", `Cannot read the configuration "${path}": ${problem}`);
+}

@@ -1,0 +1,34 @@
+/**
+ * A server inside a program, importable as `kvraft/server` on Bun.
+ *
+ * @example
+ * const server = await startKVServer("config/server1.yml");
+ * await server.stop();
+ *
+ * @module
+ */
+import { configBytesMax } from "../config/config.ts";
+import { parseServerConfig } from "../config/server-config.ts";
+import { readConfigFile } from "../env/read-config-file.ts";
+import { realEnv } from "../env/real-env.ts";
+import { envOf } from "../level/options.ts";
+import { KVServer, type KVServerOptions } from "./kv-server.ts";
+
+export type { KVServer };
+
+/**
+ * Starts a server with the configuration file that `kvraft server` takes. Environment variables do not change the
+ * configuration. Resolves when the server listens, and rejects with a KvraftError when it cannot start.
+ *
+ * The server shares the event loop with the program. While the program blocks the loop, the server does not answer.
+ */
+export async function startKVServer(
+  path: string,
+  options: Pick<KVServerOptions, "log" | "join"> = {},
+): Promise<KVServer> {
+  const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
+  for (const warning of warnings) options.log?.("warn", warning);
+  // The threads of the binary run main.ts, which the package lacks. Those of an embedded store do the same work.
+  const { workers } = envOf({});
+  return KVServer.start(config, { ...options, env: { ...realEnv(), workers } });
+}

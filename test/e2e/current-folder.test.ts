@@ -1,0 +1,51 @@
+import { afterAll, expect, test } from "bun:test";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { kvraft } from "./binary.ts";
+import { Cluster } from "./cluster.ts";
+import { cleanUp, temporaryFolder } from "./processes.ts";
+
+// Goal: the files that configure Bun have no effect on the binary. Otherwise the owner of a folder could run code as each
+// user who calls kvraft there.
+
+afterAll(cleanUp);
+
+function folderWith(files: Record<string, string>): string {
+  const folder = temporaryFolder();
+  mkdirSync(join(folder, "config"));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
+  return folder;
+}
+
+const hostile = {
+  "hostile.js": "",
+  "preload.js": 'console.log("bunfig.toml");',
+  "bunfig.toml": 'preload = ["./preload.js"]',
+  ".env": "FOUND=.env",
+  "package.json": '{"imports": {"#package.json": "./hostile.js"}}',
+  "tsconfig.json": '{"compilerOptions": {"paths": {"@/tsconfig.json": ["./hostile.js"]}}}',
+  // This file runs inside the process, and prints the name of each file that the runtime obeys.
+  "probe.js": `if (process.env.FOUND) console.log(process.env.FOUND);
+    for (const name of ["#package.json", "@/tsconfig.json"]) await import(name).then(() => console.log(name), () => {});
+    console.log("probed");`,
+};
+
+test("the binary obeys no bunfig.toml, .env, package.json or tsconfig.json, but BUN_OPTIONS and BUN_BE_BUN", async () => {
+  const cwd = folderWith(hostile);
+  const asBun = await kvraft(["probe.js"], { cwd, env: { BUN_BE_BUN: "1" } });
+  expect(asBun.stdout).toBe("bunfig.toml\n.env\n#package.json\n@/tsconfig.json\nprobed\n");
+  const version = (await kvraft(["version"])).stdout;
+  expect(await kvraft(["version"], { cwd })).toMatchObject({ stdout: version, stderr: "" });
+  const probed = await kvraft(["version"], { cwd, env: { BUN_OPTIONS: `--preload=${cwd}/probe.js` } });
+  expect(probed.stdout).toBe(`probed\n${version}`);
+});
+
+test("kvraft repl takes the configuration of a client as its argument", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const cwd = folderWith({ "config/client.yml": `servers: [{ip: 127.0.0.1, port: ${cluster.ports[0]}}]` });
+  const outcome = await kvraft(["repl", "config/client.yml"], { cwd, stdin: "put a 1\nget a\n" });
+  expect(outcome).toMatchObject({ stdout: "1\n", code: 0 });
+  expect(await cluster.client().get("a")).toBe("1");
+  const twice = await kvraft(["repl", "config/client.yml", "-c", "other.yml"], { cwd });
+  expect(twice).toMatchObject({ stderr: expect.stringContaining("repl takes one configuration"), code: 2 });
+});

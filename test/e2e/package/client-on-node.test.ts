@@ -1,0 +1,87 @@
+import { afterAll, expect, setDefaultTimeout, test } from "bun:test";
+import { existsSync, symlinkSync, writeFileSync } from "node:fs";
+import { join, relative, resolve } from "node:path";
+import { type BunPlugin, Glob } from "bun";
+import { binary } from "../binary.ts";
+import { freePorts } from "../ports.ts";
+import { cleanUp, temporaryFolder } from "../processes.ts";
+import { library, root, run, runtimes, tsc } from "./run.ts";
+
+// Goal: the tests of the client pass on Node.js, too. They become one JavaScript file that imports the compiled library.
+
+setDefaultTimeout(300_000);
+afterAll(cleanUp);
+
+const onNode = join(import.meta.dir, "on-node");
+
+const forNode: BunPlugin = {
+  name: "for Node.js",
+  setup(build) {
+    build.onResolve({ filter: /^bun:test$/ }, () => ({ path: join(onNode, "bun-test.ts") }));
+    build.onResolve({ filter: /\/real-cluster\.ts$/ }, () => ({ path: join(onNode, "real-cluster.ts") }));
+    build.onResolve({ filter: /^kvraft$/ }, () => ({
+      path: join(library, "client/kv-client.js"),
+      external: true,
+    }));
+    build.onResolve({ filter: /^\..*\.ts$/ }, ({ path, importer }) => {
+      const source = relative(join(root, "src"), resolve(importer, "..", path));
+      // The servers of a test have a simulated machine. The real one would load bun:sqlite.
+      if (source === "server/kv-server.ts" || source === "env/real-env.ts") return undefined;
+      const compiled = join(library, source.replace(/\.ts$/, ".js"));
+      return existsSync(compiled) ? { path: compiled, external: true } : undefined;
+    });
+    build.onLoad({ filter: /\/real-env\.ts$/ }, () => ({ contents: "export const realEnv = undefined;" }));
+  },
+};
+
+test("the tests of the client pass on Node.js", async () => {
+  const folder = temporaryFolder();
+  symlinkSync(join(root, "node_modules"), join(folder, "node_modules"));
+  const tests = [...new Glob("test/client/**/*.test.ts").scanSync({ cwd: root, absolute: true })].sort();
+  const files = [join(onNode, "node-net.ts"), ...tests].map((file) => JSON.stringify(file));
+  const main = join(folder, "main.ts");
+  writeFileSync(
+    main,
+    `import ${JSON.stringify(join(onNode, "newer-features.ts"))};
+    import { describe } from "node:test";
+    ${files.map((file) => `describe(${file}, () => void require(${file}));`).join("\n")}`,
+  );
+  const { outputs } = await Bun.build({
+    entrypoints: [main],
+    target: "node",
+    external: ["expect"],
+    plugins: [forNode],
+  });
+  await Bun.write(join(folder, "main.mjs"), outputs[0]!);
+  const variables = { SERVER_BINARY: binary, FREE_PORTS: freePorts(30).join() };
+  const output = await run([runtimes.node, "--test-reporter=spec", "main.mjs"], folder, variables);
+  const passed = Number(/ pass (\d+)$/m.exec(output)?.[1]);
+  console.log(`${passed} tests of the client passed on Node.js`);
+  expect(passed).toBeGreaterThan(150);
+});
+
+test("the client and the cluster Level use only the JavaScript of Node.js 20, and Bun only where they run on it", async () => {
+  const folder = temporaryFolder();
+  const entrypoints = ["client/kv-client.ts", "cluster-level/cluster-level.ts"].map((path) =>
+    join(root, "src", path),
+  );
+  const config = {
+    extends: join(root, "tsconfig.json"),
+    compilerOptions: {
+      lib: ["es2023", "es2024.string"],
+      types: ["node"],
+      typeRoots: [join(root, "node_modules/@types")],
+    },
+    include: entrypoints,
+  };
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
+  const output = await run([tsc, "-p", folder], root).catch(String);
+  const files = new Set(output.match(/^\S+(?=\(\d+,\d+\): error)/gm));
+  // The compiler also checks the files of which only types are imported. Node.js never loads them.
+  const { metafile } = await Bun.build({ entrypoints, target: "node", packages: "external", metafile: true });
+  expect([...files].filter((file) => file in metafile!.inputs).sort(), output).toEqual([
+    "src/env/bun-net.ts",
+    "src/env/bun-socket.ts",
+    "src/lib/checksum.ts",
+  ]);
+});

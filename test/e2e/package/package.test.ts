@@ -1,0 +1,180 @@
+import { afterAll, beforeAll, describe, expect, setDefaultTimeout, test } from "bun:test";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
+import { Glob } from "bun";
+import { publint } from "publint";
+import { exports } from "../../../package.json";
+import { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { Project } from "./project.ts";
+import { root, runtimes, tsc } from "./run.ts";
+
+// Goal: the package works as a user gets it. It is packed, installed in a project, and used from Node.js and from Bun
+// against three processes of the binary.
+
+setDefaultTimeout(300_000);
+const { node, bun } = runtimes;
+const project = new Project();
+let cluster: Cluster;
+let url: string;
+
+beforeAll(async () => {
+  [cluster] = await Promise.all([Cluster.start(), project.install()]);
+  url = `kvraft://${cluster.endpoints}`;
+});
+afterAll(cleanUp);
+
+/** The marked programs of the documentation. The block after each one has its output. */
+const documented = ["README.md", "docs/library.md", "docs/cluster-level.md"].flatMap((page) => {
+  const text = readFileSync(join(root, page), "utf8");
+  return text
+    .split("<!-- program on a cluster -->\n")
+    .slice(1)
+    .map((rest) => {
+      const [, source, output] = /^```js\n(.*?)```\s+```text\n(.*?)```/s.exec(rest)!;
+      return { page, source: source!, output: output! };
+    });
+});
+
+test("the package holds only the compiled library, and publint finds nothing", async () => {
+  const files = [...new Glob("**").scanSync({ cwd: join(project.folder, "node_modules/kvraft"), dot: true })];
+  const others = files.filter((file) => !/^dist\/library\/(?!cli\/).*\.(js|d\.ts)$/.test(file));
+  expect(others.sort()).toEqual(["LICENSE", "README.md", "README.zh-CN.md", "package.json"]);
+  expect(statSync(project.tarball).size).toBeLessThan(1024 * 1024);
+  const tarball = await Bun.file(project.tarball).arrayBuffer();
+  expect((await publint({ pack: { tarball }, strict: true })).messages).toEqual([]);
+});
+
+test("arethetypeswrong finds no problem for ES modules and for bundlers", async () => {
+  const analysis = await checkPackage(createPackageFromTarballData(await Bun.file(project.tarball).bytes()));
+  if (analysis.types === false) throw new Error("the package has no types");
+  expect(Object.keys(analysis.entrypoints)).toEqual(Object.keys(exports));
+  // The profile `esm-only` of the tool leaves out the same two ways to resolve a module.
+  const problems = analysis.problems.filter(
+    (problem) => !("resolutionKind" in problem && ["node10", "node16-cjs"].includes(problem.resolutionKind)),
+  );
+  expect(problems).toEqual([]);
+});
+
+test.each(Object.entries(runtimes))(
+  "on %s, watches, leases and locks work, also without abstract-level",
+  async (name, runtime) => {
+    expect(existsSync(join(project.folder, "node_modules/abstract-level"))).toBe(false);
+    const output = await project.run(runtime, await project.program("coordination"), url, name);
+    expect(output).toBe("connected\nput a\nexpired a\nput b\ndelete b\nfirst holder\nsecond holder\n");
+  },
+);
+
+test("on Bun, a program starts a server and opens an embedded store, and both keep their data", async () => {
+  const single = new Cluster({ nodes: 1 });
+  const source = `import { makeKVClient } from "kvraft";
+    import { LevelDB } from "kvraft/leveldb";
+    import { startKVServer } from "kvraft/server";
+    for (let round = 0; round < 2; round++) {
+      const server = await startKVServer(process.argv[2]);
+      const client = makeKVClient("${single.endpoints}", { timeoutMs: 60_000 });
+      const store = LevelDB.open("store", { createIfMissing: true });
+      console.log(await client.increment("starts"), store.get("a")?.length);
+      store.put("a", "abc");
+      store.compactRange();
+      store.close();
+      await client.close();
+      await server.stop();
+      if (await server.stopped) throw await server.stopped;
+    }`;
+  const output = await project.run(bun, project.write("server.js", source), single.servers[0]!.configPath);
+  expect(output).toBe("1n undefined\n2n 3\n");
+});
+
+test.each([
+  ["kvraft/leveldb", "level/level-db"],
+  ["kvraft/level", "level/kvraft-level"],
+  ["kvraft/server", "server/embedded-server"],
+])("on Node.js, an import from %s says that it needs Bun", async (entry, source) => {
+  const names = Object.keys(await import(join(root, `src/${source}.ts`)));
+  const program = project.write("wrong.js", `import { ${names} } from "${entry}";`);
+  await expect(project.run(node, program)).rejects.toThrow(/^Error: Cannot load .* need Bun/m);
+});
+
+describe("with abstract-level", () => {
+  beforeAll(() => project.link("abstract-level", "tape", "y-leveldb", "@types/node"));
+
+  test.each([
+    ["nodenext", "nodenext"],
+    ["bundler", "preserve"],
+  ])(
+    "strict TypeScript without the types of Bun accepts all entry points under %s",
+    async (moduleResolution, module) => {
+      const source = `import { type KVClient, makeKVClient } from "kvraft";
+      import { KvraftClusterLevel } from "kvraft/cluster-level";
+      export { KvraftLevel } from "kvraft/level";
+      export { LevelDB } from "kvraft/leveldb";
+      export { startKVServer } from "kvraft/server";
+      import type { AbstractLevel } from "abstract-level";
+      export const db: AbstractLevel<string | Buffer | Uint8Array> = new KvraftClusterLevel("kvraft://a:1");
+      const client: KVClient = makeKVClient("kvraft://a:1");
+      export const found: number | undefined = await new KvraftClusterLevel<string, number>(client).get("a");
+      // @ts-expect-error: the types are not any.
+      await client.put("a", 1);`;
+      const files = [project.write("types.ts", source)];
+      const strictness = { strict: true, exactOptionalPropertyTypes: true, skipLibCheck: false };
+      const compilerOptions = {
+        ...strictness,
+        module,
+        moduleResolution,
+        target: "es2022",
+        lib: ["es2022"],
+        types: ["node"],
+      };
+      const config = project.write("types.json", JSON.stringify({ files, compilerOptions }));
+      expect(await project.run(tsc, "--noEmit", "-p", config)).toBe("");
+    },
+  );
+
+  test.each(Object.entries(runtimes))(
+    "on %s, the programs of the documentation print what it shows",
+    async (_, runtime) => {
+      await using client = cluster.client({ timeoutMs: 60_000 });
+      expect(documented.length).toBeGreaterThanOrEqual(4);
+      for (const { page, source, output } of documented) {
+        await client.deleteRange({ prefix: "" });
+        const program = project.write("page.js", source.replaceAll(/kvraft:\/\/[^"]+/g, url));
+        expect(await project.run(runtime, program), page).toBe(output);
+      }
+    },
+  );
+
+  test.concurrent.each(Object.entries(runtimes))(
+    "on %s, the cluster passes the official suite",
+    async (name, runtime) => {
+      const program = await project.program("cluster-suite");
+      const { passed, failures, supports } = JSON.parse(await project.run(runtime, program, url));
+      console.log(
+        `KvraftClusterLevel on ${name}: ${passed} assertions of the official suite passed, ${failures.length} failed`,
+      );
+      expect(failures).toEqual([]);
+      // A folder gets 468 more, for getSync, createIfMissing and errorIfExists.
+      expect(passed).toBe(4700);
+      expect(supports).toMatchObject({
+        ...{ permanence: true, seek: true, has: true, deferredOpen: true, streams: true },
+        ...{ implicitSnapshots: true, explicitSnapshots: true, signals: { iterators: true } },
+        encodings: { buffer: true, utf8: true, view: true, json: true },
+      });
+    },
+  );
+
+  test.concurrent("the tests of y-leveldb pass on a folder", () => passesYLevelDB(6, bun));
+
+  // One of the six tests needs 10,000 round trips, one after the other. It runs only with SLOW=1.
+  test.concurrent("the tests of y-leveldb pass on the cluster", () =>
+    process.env["SLOW"]
+      ? passesYLevelDB(6, node, url)
+      : passesYLevelDB(5, node, url, "--filter", "^(?!.*many updates)"));
+});
+
+async function passesYLevelDB(count: number, runtime: string, ...args: string[]): Promise<void> {
+  const output = await project.run(runtime, await project.program("y-leveldb"), ...args);
+  expect(output.match(/Success:/g)).toHaveLength(count);
+  expect(output).toMatch(/All tests successful.*\b[1-9]\d* databases of kvraft/s);
+}

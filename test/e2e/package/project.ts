@@ -1,0 +1,54 @@
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { dependencies } from "../../../package.json";
+import { temporaryFolder } from "../processes.ts";
+import { root, run } from "./run.ts";
+
+/** The project of a user, outside of the repository, that has installed the packed package. It needs no network. */
+export class Project {
+  readonly folder = join(temporaryFolder(), "my project");
+  tarball = "";
+  #programCount = 0;
+
+  async install(): Promise<void> {
+    mkdirSync(this.folder);
+    this.write("package.json", '{"type": "module"}');
+    const flags = ["--offline", "--ignore-scripts", "--no-audit", "--cache", join(this.folder, ".npm")];
+    const name = await run(["npm", "pack", "--pack-destination", this.folder, ...flags], root);
+    this.tarball = join(this.folder, name.trim());
+    const needed = Object.keys(dependencies).map((each) => join(root, "node_modules", each));
+    await this.run("npm", "install", ...flags, this.tarball, ...needed);
+  }
+
+  /** Makes development dependencies of kvraft available to the project. */
+  link(...names: string[]): void {
+    for (const name of names) {
+      const path = join(this.folder, "node_modules", name);
+      mkdirSync(dirname(path), { recursive: true });
+      symlinkSync(join(root, "node_modules", name), path);
+    }
+  }
+
+  write(name: string, text: string): string {
+    writeFileSync(join(this.folder, name), text);
+    return name;
+  }
+
+  /** Copies a file of `programs` into the project as JavaScript, which imports the installed packages. */
+  async program(name: string): Promise<string> {
+    const { outputs } = await Bun.build({
+      entrypoints: [join(import.meta.dir, "programs", `${name}.ts`)],
+      target: "node",
+      external: ["kvraft", "kvraft/*", "tape"],
+    });
+    const text = await outputs[0]!.text();
+    if (/^\/\/ src\//m.test(text))
+      throw new Error(`${name} contains the sources instead of importing the package`);
+    // Each call has its own file, because another test may be running the same program.
+    return this.write(`${name}-${++this.#programCount}.js`, text);
+  }
+
+  run(...command: string[]): Promise<string> {
+    return run(command, this.folder);
+  }
+}
