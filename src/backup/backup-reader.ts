@@ -1,8 +1,11 @@
 import { type BackupRow, SqliteBackupReader } from "../env/sqlite-backup.ts";
+import { type Lifetime, withLifetime } from "../kv/key-record.ts";
+import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
 import type { Progress } from "../lib/examination.ts";
 import { type Backup, backupOf, damagedBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
+import { otherPrefixes, type SavedRow, userByte } from "./state-row.ts";
 
 /** A backup that was read completely and is not damaged. */
 export interface CheckedBackup extends Backup {
@@ -42,6 +45,7 @@ export class BackupReader {
     let [keys, bytes, shownBytes] = [0, 0, 0];
     for (const row of this.rows()) {
       checksum.add(row);
+      if ("storeKey" in row) continue;
       keys++;
       bytes += row.key.length + row.value.length;
       if (bytes - shownBytes < stepBytes) continue;
@@ -57,12 +61,24 @@ export class BackupReader {
   }
 
   /**
-   * Returns the keys of the users with their values, in the order of the keys. Throws CORRUPTION for a row with wrong types
-   * or numbers, or in the wrong place.
+   * Returns all rows in the order that they have in a store. Throws CORRUPTION for a row with wrong types or numbers, or in
+   * the wrong place.
    */
-  *rows(): Generator<BackupRow> {
+  *rows(): Generator<SavedRow> {
+    // The keys of the users belong between the other rows. This generator yields nothing after its first use.
+    const users = this.#userRows();
+    for (const { storeKey, value } of this.#file.otherRows()) {
+      if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))
+        throw this.#damaged("a row of its state is of an unknown kind");
+      if (storeKey[0]! > userByte) yield* users;
+      yield { storeKey, value };
+    }
+    yield* users;
+  }
+
+  *#userRows(): Generator<BackupRow> {
     let last: Bytes | undefined;
-    for (const { key, value, created, modified, count } of this.#file.rows()) {
+    for (const { key, value, created, modified, count, lease, expires } of this.#file.rows()) {
       const isRow = key instanceof Uint8Array && value instanceof Uint8Array;
       if (!isRow || !isCount(created) || !isCount(modified) || !isCount(count))
         throw this.#damaged("a row has a value of another type");
@@ -71,8 +87,18 @@ export class BackupReader {
       if (created < 1 || count < 1 || created > modified || modified > this.backup.revision)
         throw this.#damaged("a row has a life that no key can have");
       last = key;
-      yield { key, value, created, modified, count };
+      yield withLifetime(
+        { key, value, created, modified, count },
+        this.#lifetimeOf(lease ?? undefined, expires ?? undefined),
+      );
     }
+  }
+
+  #lifetimeOf(lease: unknown, expires: unknown): Lifetime {
+    const isLease = lease === undefined || (typeof lease === "string" && /^[0-9a-f]{16}$/.test(lease));
+    const isTime = expires === undefined || (isCount(expires) && expires <= commandTimeMsMax);
+    if (isLease && isTime) return { lease, expires };
+    throw this.#damaged("a row has a lease or an expiry that no key can have");
   }
 
   close(): void {

@@ -1,4 +1,5 @@
-import { type BackupRow, SqliteBackupWriter } from "../env/sqlite-backup.ts";
+import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/sqlite-backup.ts";
+import { leasePrefix } from "../kv/keys.ts";
 import { readMeta } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -25,6 +26,8 @@ export class BackupWriter {
   readonly #checksum = new ContentChecksum();
   #keys = 0;
   #bytes = 0;
+  readonly #counts = { leases: 0, expiringKeys: 0 };
+  #hasOtherRows = false;
   #meta: Bytes | undefined;
 
   /** Creates the file. Throws EXISTS, LOCKED or IO_ERROR when this fails. */
@@ -35,9 +38,8 @@ export class BackupWriter {
   add(row: StateRow): void {
     const kind = kindOfRow(row);
     if (kind === "meta") this.#meta = row.value.slice();
-    if (kind !== "user") return;
-    const { value, created, modified, count } = row;
-    this.#addUser({ key: row.key.subarray(1), value, created, modified, count });
+    else if (kind === "user") this.#addUser({ ...row, key: row.key.subarray(1) });
+    else if (kind === "other") this.#addOther({ storeKey: row.key, value: row.value });
   }
 
   /**
@@ -47,7 +49,15 @@ export class BackupWriter {
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();
-    const backup: Backup = { ...origin, level, revision, clockMs, keys: this.#keys, bytes: this.#bytes };
+    const backup: Backup = {
+      ...origin,
+      level,
+      revision,
+      clockMs,
+      keys: this.#keys,
+      bytes: this.#bytes,
+      ...(this.#hasOtherRows && this.#counts),
+    };
     const fields = fieldsOf(backup);
     this.#file.finish(new Map([...fields, ["checksum", this.#checksum.finish(fields)]]));
     return backup;
@@ -63,6 +73,14 @@ export class BackupWriter {
     this.#checksum.add(row);
     this.#keys++;
     this.#bytes += row.key.length + row.value.length;
+    if (row.expires !== undefined) this.#counts.expiringKeys++;
+  }
+
+  #addOther(row: OtherRow): void {
+    this.#file.addOther(row);
+    this.#checksum.add(row);
+    this.#hasOtherRows = true;
+    if (row.storeKey[0] === leasePrefix) this.#counts.leases++;
   }
 
   #readMeta(): Pick<Backup, "level" | "revision" | "clockMs"> {

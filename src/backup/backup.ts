@@ -1,8 +1,9 @@
 import type { BackupFields } from "../env/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 
-/** The only format that this build reads and writes. */
-export const backupFormat = 2;
+/** The format of a backup without leases and times to live, which older builds read, too; and the format with them. */
+const plainFormat = 2;
+const lifetimesFormat = 3;
 
 /** The description of a backup, which the file itself contains (FORMAT.md). */
 export interface Backup {
@@ -21,6 +22,9 @@ export interface Backup {
   readonly keys: number;
   /** The bytes of all keys and values together. */
   readonly bytes: number;
+  /** The number of leases, and of keys with a time to live. Both are absent in format 2, which has neither. */
+  readonly leases?: number;
+  readonly expiringKeys?: number;
   /** The time as text, for example 2026-11-25T08:00:00.000Z. */
   readonly createdAt: string;
   /** The version of the program that wrote the backup. */
@@ -32,7 +36,10 @@ const numberNames = ["index", "term", "level", "revision", "clockMs", "keys", "b
 
 /** Returns all fields except the checksum, sorted by name. The checksum covers the fields in this order. */
 export function fieldsOf(backup: Backup): BackupFields {
-  const fields = new Map<string, string | number>([["format", backupFormat]]);
+  const fields = new Map<string, string | number>([["format", plainFormat]]);
+  const { leases, expiringKeys = 0 } = backup;
+  if (leases !== undefined)
+    fields.set("format", lifetimesFormat).set("leases", leases).set("expiringKeys", expiringKeys);
   for (const name of [...textNames, ...numberNames]) fields.set(name, backup[name]);
   return new Map([...fields].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
@@ -43,10 +50,11 @@ export function fieldsOf(backup: Backup): BackupFields {
  */
 export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Backup {
   const format = fields.get("format");
-  if (format !== backupFormat && typeof format === "number")
+  if (format !== plainFormat && format !== lifetimesFormat && typeof format === "number")
     throw new KvraftError(
       "FORMAT",
-      `Cannot read the backup "${path}": it has format ${format}, ${backupFormat} is known; use the build that wrote it`,
+      `Cannot read the backup "${path}": it has format ${format}, ${plainFormat} and ${lifetimesFormat} are known; ` +
+        "use the build that wrote it",
     );
   if (format === undefined) throw damagedBackup(path, "it says nothing of a format");
   const text = (name: (typeof textNames)[number]): string => {
@@ -54,7 +62,7 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
     if (typeof value === "string") return value;
     throw damagedBackup(path, `its ${name} is ${shown(value)}, wanted a text`);
   };
-  const number = (name: (typeof numberNames)[number]): number => {
+  const number = (name: keyof Backup): number => {
     const value = fields.get(name);
     if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
     throw damagedBackup(path, `its ${name} is ${shown(value)}, wanted a whole number`);
@@ -68,6 +76,7 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
     clockMs: number("clockMs"),
     keys: number("keys"),
     bytes: number("bytes"),
+    ...(format === lifetimesFormat && { leases: number("leases"), expiringKeys: number("expiringKeys") }),
     createdAt: text("createdAt"),
     version: text("version"),
   };

@@ -5,13 +5,17 @@
  *     row     = keyLength u32, key, valueLength u32, value, created u64, modified u64, count u64      little endian
  *     field   = name "=" value LF                                        text, numbers in decimal digits
  *
+ * FORMAT.md says how lifetimes and other rows of the state become rows here.
+ *
  * The fields do not include `checksum` itself. Example: the row "a" = "b", put once at revision 1:
  *
  *     01 00 00 00  61  01 00 00 00  62  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00
  */
+
 import { Sha256 } from "../env/sha-256.ts";
 import type { BackupFields, BackupRow } from "../env/sqlite-backup.ts";
-import { type Bytes, toUtf8 } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
+import type { SavedRow } from "./state-row.ts";
 
 /**
  * The size of the buffer that collects small rows. Without the buffer, each row would need a call of the hash function,
@@ -27,7 +31,22 @@ export class ContentChecksum {
   readonly #view = new DataView(this.#buffer.buffer);
   #length = 0;
 
-  add({ key, value, created, modified, count }: BackupRow): void {
+  add(row: SavedRow): void {
+    if ("storeKey" in row)
+      return this.#row({ key: row.storeKey, value: row.value, created: 0, modified: 0, count: 0 });
+    this.#row(row);
+    const { lease, expires } = row;
+    if (lease === undefined && expires === undefined) return;
+    this.#row({
+      key: emptyBytes,
+      value: toUtf8(`${lease ?? ""},${expires ?? ""}`),
+      created: 0,
+      modified: 0,
+      count: 1,
+    });
+  }
+
+  #row({ key, value, created, modified, count }: BackupRow): void {
     if (this.#length + overheadBytes > bufferBytes) this.#flush();
     this.#bytes(key);
     this.#bytes(value);

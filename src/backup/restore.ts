@@ -10,7 +10,6 @@ import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk.ts";
 import type { Env } from "../env/env.ts";
 import { namesIn } from "../env/names-in.ts";
-import type { BackupRow } from "../env/sqlite-backup.ts";
 import { stateRetention } from "../kv/history/retention.ts";
 import { checkLevel, supportedLevel } from "../kv/level.ts";
 import { LevelDB } from "../leveldb/level-db.ts";
@@ -22,6 +21,7 @@ import { restoredEntry } from "../replica/folder/data-folder.ts";
 import { readIdentity, unstartedIdentity, writeIdentity } from "../replica/folder/identity.ts";
 import type { CheckedBackup } from "./backup-reader.ts";
 import { restoredRevision, restoredState } from "./restored-state.ts";
+import type { SavedRow } from "./state-row.ts";
 
 type RestoreEnv = Pick<Env, "disk" | "tables" | "workers">;
 
@@ -67,7 +67,7 @@ export function checkRestorable({ disk }: RestoreEnv, folder: string): void {
  */
 export async function restore(
   checked: CheckedBackup,
-  rows: Iterable<BackupRow>,
+  rows: Iterable<SavedRow>,
   options: RestoreOptions,
 ): Promise<number> {
   const { env, config } = options;

@@ -1,13 +1,15 @@
-import type { BackupRow } from "../env/sqlite-backup.ts";
-import { metaKey, userKey } from "../kv/keys.ts";
+import { checkTime } from "../kv/command-head.ts";
+import { expiryIndexStart } from "../kv/expiry/expiry-index.ts";
+import { leasePrefix, metaKey, userKey } from "../kv/keys.ts";
+import { decodeLeaseTimes, encodeLeaseTimes } from "../kv/lease/lease-rows.ts";
 import { encodeMeta, readMeta } from "../kv/state-machine.ts";
 import { encodeRecord } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { ByteWriter } from "../lib/codec.ts";
+import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { Backup } from "./backup.ts";
-import type { StateRow } from "./state-row.ts";
+import type { SavedRow, StateRow } from "./state-row.ts";
 
 /** A chunk of rows ends with the row that reaches this number of bytes. */
 const chunkBytesMax = 1024 * 1024;
@@ -18,6 +20,8 @@ const chunkBytesMax = 1024 * 1024;
  * were more than this number.
  */
 const revisionsAhead = 2 ** 32;
+/** The lease time of a restored cluster begins this many milliseconds after that of the backup: see `restoredMeta`. */
+const clockAheadMs = bornAheadMsMax + 1;
 
 /** Returns the revision at which the restored cluster begins. Throws INVALID_ARGUMENT when it would be too high. */
 export function restoredRevision({ revision }: Pick<Backup, "revision">): number {
@@ -32,12 +36,12 @@ export function restoredRevision({ revision }: Pick<Backup, "revision">): number
 }
 
 /**
- * Returns the replicated state of a new cluster that has no members yet: the keys of the backup and the revision. The
+ * Returns the replicated state of a new cluster that has no members yet: the rows of the backup and the revision. The
  * chunks have the format of leveldb/install/row-chunk.ts, and come in order.
  */
-export function* restoredState(backup: Backup, users: Iterable<BackupRow>): Generator<Bytes> {
+export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Generator<Bytes> {
   const writer = new ByteWriter(chunkBytesMax);
-  for (const row of rowsOf(backup, users)) {
+  for (const row of rowsOf(backup, saved)) {
     writeRow(writer, row);
     if (writer.length < chunkBytesMax) continue;
     yield writer.copy();
@@ -46,11 +50,32 @@ export function* restoredState(backup: Backup, users: Iterable<BackupRow>): Gene
   if (writer.length > 0) yield writer.copy();
 }
 
-function* rowsOf(backup: Backup, users: Iterable<BackupRow>): Generator<StateRow> {
+function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  for (const row of users) yield { ...row, key: userKey(row.key) };
-  yield { key: metaKey, value: restoredMeta(backup, revision), ...life };
+  // The meta record has its place among the other rows. It leaves this list when it is yielded.
+  const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
+  for (const row of saved) {
+    if (!("storeKey" in row)) {
+      yield { ...row, key: userKey(row.key) };
+      continue;
+    }
+    const { storeKey: key, value } = row;
+    if (key[0]! > metaKey[0]!) yield* meta.splice(0);
+    yield { key, value: key[0] === leasePrefix ? restoredLease(value) : value, ...life };
+  }
+  yield* meta;
+}
+
+/** Moves the deadline of a lease as far as lease time moves. So the lease has the time that it had left in the backup. */
+function restoredLease(value: Bytes): Bytes {
+  try {
+    const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
+    return encodeLeaseTimes({ ttlMs, deadlineMs: checkTime(deadlineMs) + clockAheadMs });
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    throw new KvraftError("CORRUPTION", `Cannot restore a lease: ${error.message}; use another backup`);
+  }
 }
 
 /**
@@ -65,21 +90,17 @@ function* rowsOf(backup: Backup, users: Iterable<BackupRow>): Generator<StateRow
  * a clock of the cluster. All sessions before the backup were born at `bornFloorMs` or earlier. The lease time of the new
  * cluster starts above `bornFloorMs`, so new sessions are born later.
  */
-function restoredMeta({ level, clockMs }: Backup, revision: number): Bytes {
+function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;
   const empty = readMeta({ get: () => undefined });
-  const clock = { clockMs: bornFloorMs + 1, wallMs: bornFloorMs + 1, bornFloorMs };
-  return encodeMeta({ ...empty, level, revision, compactRevision: revision, ...clock });
+  const clock = { clockMs: clockMs + clockAheadMs, wallMs: clockMs + clockAheadMs, bornFloorMs };
+  const walkFrom = expiringKeys === undefined ? empty.walkFrom : expiryIndexStart;
+  return encodeMeta({ ...empty, walkFrom, level, revision, compactRevision: revision, ...clock });
 }
 
-function writeRow(writer: ByteWriter, { key, value, created, modified, count }: StateRow): void {
-  const record = encodeRecord({
-    isTombstone: false,
-    isComplete: true,
-    created,
-    count,
-    value,
-  });
+function writeRow(writer: ByteWriter, row: StateRow): void {
+  const { key, modified } = row;
+  const record = encodeRecord({ ...row, isTombstone: false, isComplete: true });
   writer.varint(modified);
   writer.varint(key.length);
   writer.varint(record.length);

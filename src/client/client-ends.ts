@@ -1,3 +1,4 @@
+import { supportedLevel } from "../kv/level.ts";
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
@@ -31,7 +32,7 @@ export function getClientEnds(path: string): ClientEnd[] {
   return ends;
 }
 
-const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
+const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", level: supportedLevel });
 
 /**
  * Connects to one server. Resolves with a connected ClientEnd, which the caller has to close, or with the reason why there

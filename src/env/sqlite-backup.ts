@@ -1,10 +1,5 @@
 /**
- * Reads and writes backups as SQLite files. backup/FORMAT.md defines their content. Every SQLite tool can read the
- * two tables:
- *
- *     CREATE TABLE kv (key BLOB PRIMARY KEY, value BLOB NOT NULL, created INTEGER NOT NULL, modified INTEGER NOT NULL,
- *                      count INTEGER NOT NULL) WITHOUT ROWID
- *     CREATE TABLE backup (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID
+ * Reads and writes backups as SQLite files. backup/FORMAT.md defines their tables. Every SQLite tool can read them.
  */
 import { constants, Database, SQLiteError, type Statement } from "bun:sqlite";
 import * as fs from "node:fs";
@@ -13,14 +8,25 @@ import type { Bytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
 import { codeOf } from "./error-code.ts";
 
-/** A row of the table `kv`. */
+/** A row of the table `kv`, with its row in the table `lifetimes` if it has one. */
 export interface BackupRow {
   readonly key: Bytes;
   readonly value: Bytes;
   readonly created: number;
   readonly modified: number;
   readonly count: number;
+  readonly lease?: string | undefined;
+  readonly expires?: number | undefined;
 }
+
+/** A row of the table `state`: a row of the store that is not a client's key. */
+export interface OtherRow {
+  readonly storeKey: Bytes;
+  readonly value: Bytes;
+}
+
+/** A row as it is read. The values may have any type, because a damaged page may contain anything. */
+type Unchecked<Row> = { readonly [Column in keyof Row]: unknown };
 
 /** The rows of the table `backup`. */
 export type BackupFields = ReadonlyMap<string, string | number>;
@@ -29,6 +35,11 @@ const schema = [
   "CREATE TABLE kv (key BLOB PRIMARY KEY, value BLOB NOT NULL, created INTEGER NOT NULL, modified INTEGER NOT NULL, " +
     "count INTEGER NOT NULL) WITHOUT ROWID",
   "CREATE TABLE backup (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
+];
+/** Only a backup that needs them has these tables. So older builds can read all other backups. */
+const laterSchema = [
+  "CREATE TABLE lifetimes (key BLOB PRIMARY KEY, lease TEXT, expires INTEGER) WITHOUT ROWID",
+  "CREATE TABLE state (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
 ];
 /** "KVBK". Tools such as `file` use this number to recognise a backup. */
 const applicationId = 0x4b56_424b;
@@ -64,6 +75,7 @@ export class SqliteBackupWriter {
   readonly #partPath: string;
   #database: Database | undefined;
   #insert: Statement | undefined;
+  #laterInserts: { readonly lifetime: Statement; readonly other: Statement } | undefined;
   /**
    * The descriptor for syncs. It is opened before the first write, because a descriptor that is opened later may not
    * report an earlier failed write.
@@ -94,14 +106,39 @@ export class SqliteBackupWriter {
    * Adds the next row. The rows must arrive in the order of their keys. The caller may change the bytes after the
    * call.
    */
-  add({ key, value, created, modified, count }: BackupRow): void {
+  add({ key, value, created, modified, count, lease, expires }: BackupRow): void {
     this.#attempt(() => {
       this.#insert!.run(key, value, created, modified, count);
-      this.#unsyncedBytes += key.length + value.length;
-      if (this.#unsyncedBytes < syncEveryBytes) return;
-      this.#unsyncedBytes = 0;
-      fs.fdatasyncSync(this.#descriptor!);
+      if (lease !== undefined || expires !== undefined)
+        this.#later().lifetime.run(key, lease ?? null, expires ?? null);
+      this.#wrote(key.length + value.length);
     });
+  }
+
+  addOther({ storeKey, value }: OtherRow): void {
+    this.#attempt(() => {
+      this.#later().other.run(storeKey, value);
+      this.#wrote(storeKey.length + value.length);
+    });
+  }
+
+  /** Returns the statements for the tables of `laterSchema`. The first call creates the tables. */
+  #later() {
+    if (this.#laterInserts !== undefined) return this.#laterInserts;
+    const database = this.#database!;
+    for (const statement of laterSchema) database.run(statement);
+    this.#laterInserts = {
+      lifetime: database.prepare("INSERT INTO lifetimes VALUES (?, ?, ?)"),
+      other: database.prepare("INSERT INTO state VALUES (?, ?)"),
+    };
+    return this.#laterInserts;
+  }
+
+  #wrote(bytes: number): void {
+    this.#unsyncedBytes += bytes;
+    if (this.#unsyncedBytes < syncEveryBytes) return;
+    this.#unsyncedBytes = 0;
+    fs.fdatasyncSync(this.#descriptor!);
   }
 
   /** Completes the backup. The file has its final name and is durable when this returns. */
@@ -204,6 +241,8 @@ export class SqliteBackupWriter {
     this.#descriptor = undefined;
     this.#isLocked = false;
     insert?.finalize();
+    for (const statement of Object.values(this.#laterInserts ?? {})) statement.finalize();
+    this.#laterInserts = undefined;
     database?.close(true);
     if (descriptor !== undefined) fs.closeSync(descriptor);
   }
@@ -232,6 +271,7 @@ export function checkNewFile(path: string): void {
 export class SqliteBackupReader {
   readonly path: string;
   readonly #database: Database;
+  #hasLaterTables = false;
 
   /** Throws NOT_FOUND when the file does not exist. */
   constructor(path: string) {
@@ -255,7 +295,7 @@ export class SqliteBackupReader {
   }
 
   /**
-   * Checks that the file has exactly the two tables of a backup. A file from elsewhere could contain an SQL view
+   * Checks that the file has exactly the tables of a backup. A file from elsewhere could contain an SQL view
    * instead of a table, and to read the view could take for ever.
    */
   #checkSchema(): void {
@@ -265,7 +305,9 @@ export class SqliteBackupReader {
       statement.finalize();
       return rows.map(({ sql }) => sql);
     });
-    if (found.length === schema.length && schema.every((sql) => found.includes(sql))) return;
+    this.#hasLaterTables = found.length > schema.length;
+    const wanted = this.#hasLaterTables ? [...schema, ...laterSchema] : schema;
+    if (found.length === wanted.length && wanted.every((sql) => found.includes(sql))) return;
     throw new KvraftError(
       "CORRUPTION",
       `Cannot read the backup "${this.path}": its tables are not those of a backup; use another copy of it`,
@@ -284,16 +326,20 @@ export class SqliteBackupReader {
     });
   }
 
-  /**
-   * Returns all rows of the table `kv` in the order of their keys. The values may have any type, because a damaged
-   * page may contain anything.
-   */
-  *rows(): Generator<{ readonly [Column in keyof BackupRow]: unknown }> {
-    const statement = this.#attempt(() =>
-      this.#database.prepare<{ [Column in keyof BackupRow]: unknown }, []>(
-        "SELECT key, value, created, modified, count FROM kv ORDER BY key",
-      ),
+  /** Returns all rows of the table `kv` in the order of their keys. A missing lease or expiry is null or undefined. */
+  rows(): Iterable<Unchecked<BackupRow>> {
+    return this.#select(
+      `SELECT * FROM kv ${this.#hasLaterTables ? "LEFT JOIN lifetimes USING (key)" : ""} ORDER BY key`,
     );
+  }
+
+  /** Returns all rows of the table `state` in the order of their keys. */
+  otherRows(): Iterable<Unchecked<OtherRow>> {
+    return this.#hasLaterTables ? this.#select("SELECT key AS storeKey, value FROM state ORDER BY key") : [];
+  }
+
+  *#select<Row>(sql: string): Generator<Row> {
+    const statement = this.#attempt(() => this.#database.prepare<Row, []>(sql));
     try {
       const iterator = statement.iterate();
       for (;;) {

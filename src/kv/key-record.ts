@@ -8,8 +8,10 @@
  * `created` is never 0, so a 0 announces the lifetime. Example, the value "a", put once at revision 2, which expires at time
  * 300: 01 61 00 02 AC 02 02 02 01.
  */
+
 import { type KeyRecord, type Lifetime, withLifetime } from "../leveldb/record.ts";
-import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { type Bytes, concatBytes } from "../lib/bytes.ts";
+import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { checkTime } from "./command-head.ts";
 
 export { type KeyRecord, type Lifetime, withLifetime };
@@ -53,12 +55,47 @@ export function decodeKeyRecord(reader: ByteReader): KeyRecord {
 /** Reads the part of a record between the value and `created`. Throws DecodeError. */
 export function decodeLifetime(reader: ByteReader): Lifetime {
   if (reader.source[reader.offset] !== lifetimeMark) return endless;
-  reader.u8();
+  const start = reader.pass(1);
   const flags = reader.u8();
   if (flags === 0 || flags > (leaseFlag | expiresFlag))
     throw new DecodeError(`a record has the unknown flags ${flags}`);
-  return {
+  const lifetime = {
     lease: (flags & leaseFlag) === 0 ? undefined : reader.id(),
     expires: (flags & expiresFlag) === 0 ? undefined : checkTime(reader.varint()),
   };
+  if (reader instanceof LifetimeCutter) reader.cutFrom(start);
+  return lifetime;
+}
+
+/**
+ * Returns a message without the lifetimes of its records, for a client that is too old to read them. `decode` reads the whole
+ * message. A message that it cannot read is returned as it is.
+ */
+export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) => unknown): Bytes {
+  const cutter = new LifetimeCutter(message);
+  try {
+    decode(cutter);
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    return message;
+  }
+  return cutter.kept();
+}
+
+/** A reader that collects the bytes between the lifetimes that `decodeLifetime` finds. */
+class LifetimeCutter extends ByteReader {
+  readonly #parts: Bytes[] = [];
+  #partStart = 0;
+
+  /** Leaves out the bytes from `start` to the present offset. */
+  cutFrom(start: number): void {
+    this.#parts.push(this.source.subarray(this.#partStart, start));
+    this.#partStart = this.offset;
+  }
+
+  kept(): Bytes {
+    return this.#parts.length === 0
+      ? this.source
+      : concatBytes([...this.#parts, this.source.subarray(this.#partStart)]);
+  }
 }

@@ -90,8 +90,8 @@ export interface Hello {
    */
   readonly clientAddress?: string;
   /**
-   * The highest level that the sender, a peer, supports; absent for level 1. The level of a cluster says which commands and
-   * formats its log and its state may contain.
+   * The highest level that the sender supports; absent for level 1. The level of a cluster says which commands and
+   * formats its log and its state may contain. Clients tell their level from level 3 on.
    */
   readonly level?: number;
   /** Describes the start of the sender's process. Undefined for clients, and before the cluster is formed. */

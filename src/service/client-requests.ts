@@ -1,8 +1,11 @@
 import { type Command, decodeCommand, levelOfType } from "../kv/command.ts";
-import { encodeKeyRecord, type KeyRecord } from "../kv/key-record.ts";
-import { decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
+import { encodeKeyRecord, endless, type KeyRecord, withoutLifetimes } from "../kv/key-record.ts";
+import { leaseLevel } from "../kv/level.ts";
+import { decodePage, decodeRangeRead, isList, type RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
+import type { Transaction } from "../kv/transaction/transaction.ts";
+import { decodeTransactionResult } from "../kv/transaction/transaction-result.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
@@ -100,7 +103,10 @@ export class ClientRequests {
         // This node does not support the level that the command needs. Forwarding would not help: the leader accepts only
         // commands that all members support.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
-        this.#options.service.propose(request, commandOf(number, bytes), bytes, reader.source);
+        const command = commandOf(number, bytes);
+        if (command.type === "transaction" && request.isFromOlderClient)
+          request.olderTransaction = command.transaction;
+        this.#options.service.propose(request, command, bytes, reader.source);
         return;
       }
       default:
@@ -168,6 +174,8 @@ class ClientRequest implements Caller, ReplyTo {
   readonly method: number;
   readonly requestId: number;
   readonly remainingMs: number;
+  /** The transaction of an older client. It tells where the records are in the result. */
+  olderTransaction: Transaction | undefined;
   protected readonly options: number;
   protected readonly replies: Replies;
 
@@ -194,10 +202,21 @@ class ClientRequest implements Caller, ReplyTo {
     return (this.options & mayForward) !== 0;
   }
 
+  /** Whether the client cannot read the lease and the expiry of a record. It gets records without them. */
+  get isFromOlderClient(): boolean {
+    return (this.connection.context?.level ?? 1) < leaseLevel;
+  }
+
   done({ status, revision, payload }: Result): void {
     if (!isDecided(status)) this.replies.refuse(this, status, textOf(status));
     else if (payload.length === 0) this.replies.answerAt(this, status, revision);
-    else this.replies.answerAt(this, status, revision, (body) => body.raw(payload));
+    else this.replies.answerAt(this, status, revision, (body) => body.raw(this.#readable(payload)));
+  }
+
+  #readable(payload: Bytes): Bytes {
+    const transaction = this.olderTransaction;
+    if (transaction === undefined) return payload;
+    return withoutLifetimes(payload, (reader) => decodeTransactionResult(reader, transaction));
   }
 
   refused(status: Status, text: string, facts?: RefusalFacts): void {
@@ -250,7 +269,8 @@ class KeyRequest extends ReadRequest implements KeyRead {
   record(record: KeyRecord | undefined, ageMs: Age | undefined): void {
     const body = this.replies.beginRead(this, record === undefined ? "ErrNoKey" : "OK", ageMs, true);
     if (body === undefined) return;
-    if (record !== undefined) encodeKeyRecord(body, record);
+    if (record !== undefined)
+      encodeKeyRecord(body, this.isFromOlderClient ? { ...record, ...endless } : record);
     this.replies.end(this);
   }
 }
@@ -282,8 +302,15 @@ class PageRequest extends ReadRequest implements PageRead {
   page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void {
     const body = this.replies.beginRead(this, "OK", ageMs, true);
     if (body === undefined) return;
+    const { reads } = this.range;
+    const start = body.length;
     try {
       write(body);
+      if (this.isFromOlderClient && (reads === "records" || reads === "versions")) {
+        const page = withoutLifetimes(body.viewFrom(start), (reader) => decodePage(reader, reads));
+        body.shorten(start);
+        body.raw(page);
+      }
     } catch (error) {
       this.replies.cancel(this);
       throw error;

@@ -19,7 +19,8 @@ export interface ConnectionInfo {
   /** The `host:port` for clients, as the peer has announced it. */
   readonly clientAddress?: string | undefined;
   /**
-   * The highest level that the peer supports. The level says which commands and formats the cluster may use (kv/DESIGN.md).
+   * The highest level that the other side supports. The level says which commands and formats the cluster may use
+   * (kv/DESIGN.md).
    */
   readonly level: number;
   /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */

@@ -1,5 +1,6 @@
 import { type Command, encodeCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";
+import { supportedLevel } from "../../src/kv/level.ts";
 import { encodeRangeRead, type RangeRead } from "../../src/kv/range-read.ts";
 import { isDecided, type Status, statusOf } from "../../src/kv/result-status.ts";
 import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
@@ -28,8 +29,8 @@ export interface RawReply {
 export class RawClient {
   readonly #end: ClientEnd;
 
-  constructor(world: World, machine: Machine) {
-    const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
+  constructor(world: World, machine: Machine, level = supportedLevel) {
+    const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", level });
     this.#end = new ClientEnd(world, world.addresses[machine.place]!, hello);
   }
 
@@ -97,7 +98,10 @@ export class RawClient {
         Object.assign(reply, decodeAnswerHead(reader));
         if (number === method.propose || number === method.range || number === method.watch)
           reply.payload = reader.rest();
-        else if (reader.remaining > 0) reply.value = fromUtf8(reader.bytes());
+        else if (reader.remaining > 0) {
+          reply.payload = result.body.subarray(reader.offset);
+          reply.value = fromUtf8(reader.bytes());
+        }
       }
     });
     return reply;

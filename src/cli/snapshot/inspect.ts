@@ -74,6 +74,8 @@ function describe({
   revision,
   keys,
   bytes,
+  leases,
+  expiringKeys,
   createdAt,
   version,
   checksum,
@@ -82,6 +84,9 @@ function describe({
     `cluster: ${clusterId}`,
     `state: revision ${revision}, entry ${index} of term ${term}, level ${level}`,
     `content: ${keys} keys, ${bytes} bytes`,
+    ...(leases === undefined
+      ? []
+      : [`lifetimes: ${leases} leases, ${expiringKeys} keys with a time to live`]),
     `made: ${createdAt} by kvraft ${version}`,
     `checksum: ${checksum}, whole`,
     "",

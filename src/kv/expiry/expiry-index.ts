@@ -17,6 +17,9 @@ const keyOffset = 9;
 /** The span of a row is at most this part of the key's remaining time. */
 const spansPerTtl = 16;
 
+/** A place before all rows. A walk can begin there when the first row is not known. */
+export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
+
 export class ExpiryIndex {
   readonly #store: Store;
   #walkFrom: Bytes = emptyBytes;
