@@ -18,7 +18,7 @@ import { KVServer } from "../../src/server/kv-server.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 import { CrashDisk, type Fate } from "../raftlog/crash-disk.ts";
-import { ManualClock, MemoryNet } from "../rpc/memory-net.ts";
+import { ManualClock, MemoryNet, type MemorySocket } from "../rpc/memory-net.ts";
 
 /** The clock of one process. After the death of the process its timers do not fire. */
 class ProcessClock implements Clock {
@@ -57,6 +57,7 @@ class ProcessNet implements Net {
   readonly #sockets = new Set<Socket>();
   readonly #acceptors = new Set<Acceptor>();
   #isAlive = true;
+  #isMute = false;
 
   constructor(net: Net) {
     this.#net = net;
@@ -88,6 +89,14 @@ class ProcessNet implements Net {
     );
   }
 
+  mute(isMute: boolean): void {
+    this.#isMute = isMute;
+    for (const socket of this.#sockets as Set<MemorySocket>) {
+      socket.isSilent = isMute;
+      if (!isMute) socket.deliverAgain();
+    }
+  }
+
   die(): void {
     this.#isAlive = false;
     for (const acceptor of this.#acceptors) acceptor.close();
@@ -96,6 +105,7 @@ class ProcessNet implements Net {
 
   #watch(socket: Socket, handler: SocketHandler | undefined): SocketHandler {
     this.#sockets.add(socket);
+    if (this.#isMute) (socket as MemorySocket).isSilent = true;
     const live = () => (this.#isAlive ? handler : undefined);
     return {
       data: (bytes) => live()?.data(bytes),
@@ -190,6 +200,11 @@ export class Machine {
       if (this.server === server) this.server = undefined;
     });
     return server;
+  }
+
+  /** While the process is mute, the network holds back all that it sends. Afterwards these bytes arrive. */
+  mute(isMute: boolean): void {
+    this.#net?.mute(isMute);
   }
 
   /** Ends the process like SIGTERM. */

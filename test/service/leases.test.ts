@@ -92,12 +92,13 @@ test("a stuck former leader does not end a lease that its successor has renewed"
   const old = world.leader!;
   await run(first, grant(lease, 200), put("a", { lease }));
   const before = await lastIndex(first);
-  old.isCutOff = true;
+  old.mute(true);
   await world.run(250);
-  // The old leader has proposed the end of the lease, and cannot commit it.
-  expect(await lastIndex(first)).toBe(before + 1);
+  const status = first.call(method.status, 1000, () => {});
   const client = await nextLeader(old);
-  old.isCutOff = false;
+  old.mute(false);
+  // The old leader has proposed the end of the lease, and could not commit it.
+  expect(JSON.parse((await answer(status)).value!).lastIndex).toBe(before + 1);
   for (let round = 0; round < 20; round++, await world.run(80))
     expect(renewedIn((await answer(client.propose(renewCommand([lease])))).payload)).toEqual([200]);
   expect(await remainingMs(first)).toBeGreaterThan(0);

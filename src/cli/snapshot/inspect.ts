@@ -84,9 +84,7 @@ function describe({
     `cluster: ${clusterId}`,
     `state: revision ${revision}, entry ${index} of term ${term}, level ${level}`,
     `content: ${keys} keys, ${bytes} bytes`,
-    ...(leases === undefined
-      ? []
-      : [`lifetimes: ${leases} leases, ${expiringKeys} keys with a time to live`]),
+    ...(leases === undefined ? [] : [`leases: ${leases}, keys with a time to live: ${expiringKeys}`]),
     `made: ${createdAt} by kvraft ${version}`,
     `checksum: ${checksum}, whole`,
     "",

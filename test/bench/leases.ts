@@ -1,0 +1,127 @@
+/**
+ * `make bench-leases` measures leases and expiry on three nodes of the built binary. Figures are medians of the rounds.
+ *
+ * Options in the environment: ROUNDS [5]; LEASES [100000]; KEYS [100000]; ONLY=leases or ONLY=expiry.
+ */
+import { type KVClient, operations } from "../../src/client/kv-client.ts";
+import type { Cluster } from "../e2e/cluster.ts";
+import { cleanUp } from "../e2e/processes.ts";
+import { medianOf } from "./data-cluster.ts";
+import { failuresOf, loadClients, loadLeader, withCluster } from "./operations-cluster.ts";
+import { cpuMsOf } from "./processes.ts";
+import { count, median, printRows, type Row } from "./store-report.ts";
+
+const rounds = Number(process.env["ROUNDS"] ?? 5);
+const leases = Number(process.env["LEASES"] ?? 100_000);
+const keys = Number(process.env["KEYS"] ?? 100_000);
+const only = process.env["ONLY"];
+const holders = 100;
+const leaseTtlMs = 10_000;
+const batchKeys = 1_000;
+
+async function measureLeases(cluster: Cluster): Promise<Row[]> {
+  let lost = 0;
+  for (let holder = 0; holder < holders; holder++) {
+    const client = cluster.client({ timeoutMs: 60_000 });
+    const held = await Promise.all(
+      Array.from({ length: leases / holders }, () => client.lease({ ttlMs: leaseTtlMs })),
+    );
+    for (const lease of held) lease.lost.addEventListener("abort", () => lost++);
+  }
+  const { pid } = cluster.servers[await cluster.awaitLeader()]!;
+  const shares: number[] = [];
+  for (let round = 0; round < rounds; round++) {
+    const [startMs, beforeMs] = [performance.now(), cpuMsOf(pid)];
+    await Bun.sleep(leaseTtlMs);
+    shares.push((100 * (cpuMsOf(pid) - beforeMs)) / (performance.now() - startMs));
+  }
+  const value = median(shares)!;
+  const what = `the leader, with ${count(leases)} leases of 10 s`;
+  return [
+    {
+      what,
+      value,
+      unit: "% of a core",
+      beside: `${lost} lost`,
+      aim: "under 20 %",
+      isMet: value < 20 && lost === 0,
+    },
+  ];
+}
+
+/** Puts keys that all expire at this wall time. */
+async function putExpiring(client: KVClient, prefix: string, expires: number): Promise<void> {
+  const value = new Uint8Array(256);
+  for (let first = 0; first < keys; first += batchKeys) {
+    const puts = Array.from({ length: batchKeys }, (_, at) =>
+      operations.put(`${prefix}${first + at}`, value, { expires }),
+    );
+    await client.transaction().then(...puts);
+  }
+}
+
+/** Returns the wall time at which the key is gone. */
+async function goneAtMs(client: KVClient, key: string): Promise<number> {
+  while ((await client.get(key)) !== undefined) await Bun.sleep(2);
+  return Date.now();
+}
+
+async function expiryRound(cluster: Cluster, client: KVClient, prefix: string, fillMs: number) {
+  const expires = Date.now() + 2 * fillMs + 3_000;
+  await putExpiring(client, prefix, expires);
+  // Keys expire in the order of their times, so this key is the last one.
+  await client.put(`${prefix}last`, "", { expires: expires + 1 });
+  const usual = await loadLeader(cluster, 2);
+  if (Date.now() > expires) throw new Error("The keys were put too slowly; run this on a quiet machine");
+  await Bun.sleep(Math.max(0, expires - Date.now() - 100));
+  let isOver = false;
+  const load = loadLeader(cluster, () => isOver);
+  const allMs = (await goneAtMs(client, `${prefix}last`)) - expires;
+  isOver = true;
+  const during = await load;
+  if ((await client.count({ prefix })) > 0) throw new Error("Keys are left after the last one has expired");
+  const startMs = Date.now();
+  await client.put("one", "", { ttlMs: 200 });
+  return { allMs, usual, during, oneMs: (await goneAtMs(client, "one")) - startMs - 200 };
+}
+
+async function measureExpiry(cluster: Cluster): Promise<Row[]> {
+  const client = cluster.client({ timeoutMs: 60_000 });
+  const startMs = Date.now();
+  await putExpiring(client, "later/", startMs + 86_400_000);
+  const fillMs = Date.now() - startMs;
+  const results: Awaited<ReturnType<typeof expiryRound>>[] = [];
+  for (let round = 0; round < rounds; round++)
+    results.push(await expiryRound(cluster, client, `round${round}/`, fillMs));
+  const allMs = medianOf(results, (result) => result.allMs);
+  const oneMs = medianOf(results, (result) => result.oneMs);
+  const ratio = medianOf(results, ({ usual, during }) => during.p99Ms / usual.p99Ms);
+  const usualMs = medianOf(results, ({ usual }) => usual.p99Ms);
+  return [
+    {
+      ...{ what: `${count(keys)} keys are gone after their time`, value: allMs, unit: "ms" },
+      ...{ beside: `${loadClients} clients put meanwhile`, aim: "at most 2 s", isMet: allMs <= 2_000 },
+    },
+    {
+      ...{ what: "p99 of these puts", value: medianOf(results, ({ during }) => during.p99Ms), unit: "ms" },
+      beside: `without expiry: ${usualMs.toFixed(1)} ms${failuresOf(...results.map(({ during }) => during))}`,
+      ...{ ratio, aim: "under 2 times", isMet: ratio < 2 },
+    },
+    {
+      what: "one key is gone after its time",
+      value: oneMs,
+      unit: "ms",
+      beside: "",
+      aim: "at most 1 s",
+      isMet: oneMs <= 1_000,
+    },
+  ];
+}
+
+try {
+  const expiry = only === "leases" ? [] : await withCluster({}, measureExpiry);
+  printRows([...expiry, ...(only === "expiry" ? [] : await withCluster({}, measureLeases))]);
+} finally {
+  await cleanUp();
+}
+process.exit();
