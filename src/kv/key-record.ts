@@ -68,8 +68,8 @@ export function decodeLifetime(reader: ByteReader): Lifetime {
 }
 
 /**
- * Returns a message without the lifetimes of its records, for a client that is too old to read them. `decode` reads the whole
- * message. A message that it cannot read is returned as it is.
+ * Returns a message without the lifetimes of its records, for a client that is too old to read them. `decode` reads the
+ * whole message. A message that it cannot read is returned as it is.
  */
 export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) => unknown): Bytes {
   const cutter = new LifetimeCutter(message);
