@@ -1,8 +1,8 @@
-import { supportedLevel } from "../kv/level.ts";
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import { readConfigFile } from "../env/read-config-file.ts";
+import { supportedLevel } from "../kv/level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
@@ -32,7 +32,13 @@ export function getClientEnds(path: string): ClientEnd[] {
   return ends;
 }
 
-const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", level: supportedLevel });
+const hello = makeHello({
+  clusterId: noId,
+  nodeId: noId,
+  role: "client",
+  purpose: "client",
+  level: supportedLevel,
+});
 
 /**
  * Connects to one server. Resolves with a connected ClientEnd, which the caller has to close, or with the reason why there

@@ -1,3 +1,4 @@
+import type { FoundExpiry } from "../leveldb/read/found-version.ts";
 import type { KeyVersion } from "../leveldb/read/key-versions.ts";
 import type { KeyRecord, Lifetime } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
@@ -6,6 +7,7 @@ import type { Bytes } from "../lib/bytes.ts";
 export interface Store {
   get(key: Bytes, options?: AtSequence): Bytes | undefined;
   getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
+  getExpiry(key: Bytes): FoundExpiry;
   /** Returns the versions of a key that the store still has, newest first. */
   versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;

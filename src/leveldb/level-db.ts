@@ -24,6 +24,8 @@ import { Memtable, MemtablePool } from "./memtable/memtable.ts";
 import { type IteratorOptions, type LevelDBOptions, type ReadOptions, Snapshot, viewOf } from "./options.ts";
 import { approximateSize, propertyOf, type Range } from "./properties.ts";
 import {
+  expiryIn,
+  type FoundExpiry,
   type FoundVersion,
   newestBelow,
   recordIn,
@@ -213,6 +215,12 @@ export class LevelDB {
   getRecord(key: Bytes, options?: ReadOptions): KeyRecord | undefined {
     this.#checkOpen();
     return recordIn(this.#versions(key, options));
+  }
+
+  /** Returns when `key` expires. This is faster than `getRecord`, which copies the value. Throws as `get` does. */
+  getExpiry(key: Bytes): FoundExpiry {
+    this.#checkOpen();
+    return expiryIn(this.#memtable, this.#upkeep.sealed, this.#upkeep.runs.runs, key);
   }
 
   /**

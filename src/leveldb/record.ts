@@ -231,18 +231,26 @@ export function readStored(bytes: Bytes, start: number, end: number, place: Stor
   place.valueStart = place.isDeleted ? end : valueStart(bytes, start);
   place.valueEnd = end;
   if (place.valueStart > end) throw new DecodeError("a record ends inside its header");
-  const hasLifetime = (bytes[start + 1]! & (leaseFlag | expiryFlag)) !== 0;
-  const lifetime = hasLifetime ? decodeRecord(bytes.subarray(start, end)) : undefined;
-  place.lease = lifetime?.lease;
-  place.expires = lifetime?.expires;
+  place.lease = undefined;
+  place.expires = undefined;
+  const flags = bytes[start + 1]!;
+  if (place.isDeleted || (flags & (leaseFlag | expiryFlag)) === 0) return;
+  const reader = new ByteReader(bytes, afterLife(bytes, start), end);
+  if ((flags & leaseFlag) !== 0) place.lease = reader.id();
+  if ((flags & expiryFlag) !== 0) place.expires = reader.varint();
 }
 
 /** Returns the offset of the value of the record at `offset`. Requires a valid record that is not a tombstone. */
 export function valueStart(bytes: Bytes, offset: number): number {
   const flags = bytes[offset + 1]!;
-  let at = afterVarint(bytes, afterVarint(bytes, offset + headerBytes));
+  let at = afterLife(bytes, offset);
   if ((flags & leaseFlag) !== 0) at += leaseBytes;
   return (flags & expiryFlag) === 0 ? at : afterVarint(bytes, at);
+}
+
+/** Returns the offset after `created` and `count` of the record at `offset`. */
+function afterLife(bytes: Bytes, offset: number): number {
+  return afterVarint(bytes, afterVarint(bytes, offset + headerBytes));
 }
 
 function afterVarint(bytes: Bytes, offset: number): number {

@@ -69,13 +69,14 @@ async function goneAtMs(client: KVClient, key: string): Promise<number> {
 async function expiryRound(cluster: Cluster, client: KVClient, prefix: string, fillMs: number) {
   const expires = Date.now() + 2 * fillMs + 3_000;
   await putExpiring(client, prefix, expires);
-  // Keys expire in the order of their times, so this key is the last one.
-  await client.put(`${prefix}last`, "", { expires: expires + 1 });
   const usual = await loadLeader(cluster, 2);
   if (Date.now() > expires) throw new Error("The keys were put too slowly; run this on a quiet machine");
   await Bun.sleep(Math.max(0, expires - Date.now() - 100));
   let isOver = false;
   const load = loadLeader(cluster, () => isOver);
+  await Bun.sleep(200);
+  // This key is due after all others, so it is the last one to go.
+  await client.put(`${prefix}last`, "", { ttlMs: 10 });
   const allMs = (await goneAtMs(client, `${prefix}last`)) - expires;
   isOver = true;
   const during = await load;

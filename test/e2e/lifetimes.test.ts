@@ -41,6 +41,7 @@ test("the backups of a running and of a killed server contain leases and times t
   const [online, offline] = [join(temporaryFolder(), "online"), join(temporaryFolder(), "offline")];
   expect((await kvraft([...at, "snapshot", "save", online])).code).toBe(0);
   await cluster.kill9(0);
+  expect((await kvraft(["doctor", cluster.dataDir(0)])).code).toBe(0);
   expect((await kvraft(["snapshot", "save", offline, "--data-dir", cluster.dataDir(0)])).code).toBe(0);
   for (const backup of [online, offline]) {
     expect((await kvraft(["snapshot", "inspect", backup])).stdout).toContain(

@@ -8,6 +8,7 @@ import {
   renewCommand,
 } from "../../src/kv/command.ts";
 import { encodeKeyRecord } from "../../src/kv/key-record.ts";
+import { KeyFilter } from "../../src/kv/lease/key-filter.ts";
 import type { LeaseTable } from "../../src/kv/lease/lease-table.ts";
 import {
   attachedBytesMax,
@@ -173,4 +174,13 @@ test("many leases end in the order of their deadlines and ids, also after a rest
   replica.flush();
   replica.restart(replica.log);
   expect([...events, ...replica.expire().events]).toEqual(wanted.map(({ id }) => `expired ${id}`));
+});
+
+test("the filter of leased keys denies no key, also when hundreds have one hash", () => {
+  const [filter, key] = [new KeyFilter(), toUtf8("a")];
+  for (let step = 0; step < 599; step++) {
+    filter.count(key, step < 300 ? 1 : -1);
+    expect(filter.mayHave(key)).toBe(true);
+  }
+  expect(filter.mayHave(toUtf8("b"))).toBe(false);
 });

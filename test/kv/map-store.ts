@@ -29,6 +29,11 @@ export class MapStore implements Store {
     return this.#records.get(toHex(key));
   }
 
+  getExpiry(key: Bytes): ReturnType<Store["getExpiry"]> {
+    const record = this.getRecord(key);
+    return { expires: record?.expires, valueBytes: record?.value.length ?? 0 };
+  }
+
   versions(key: Bytes): ReturnType<Store["versions"]> {
     const record = this.getRecord(key);
     return record === undefined ? [] : [{ ...record, sequence: record.modified, isDeleted: false }];

@@ -85,10 +85,9 @@ export class ExpireExecution implements Execution {
 
   #take(row: Bytes, value: Bytes): void {
     const key = keyOfRow(row);
-    const record = this.#state.store.getRecord(userKey(key));
+    const { expires, valueBytes } = this.#state.store.getExpiry(userKey(key));
     this.#rows.push(row);
-    this.readBytes += key.length + (record?.value.length ?? 0);
-    const expires = record?.expires;
+    this.readBytes += key.length + valueBytes;
     if (expires === undefined) return;
     if (expires <= this.#upToMs) this.#expired.set(nameOf(key), key);
     else if (rowCovers(row, value, expires)) this.#early.push({ key, expires });

@@ -75,9 +75,9 @@ export function timeOfRow(row: Bytes): number {
   return timeMs;
 }
 
-/** Returns the client's key in the key of a row. */
+/** Returns the client's key in the key of a row. For a short key, a copy takes less time than a view. */
 export function keyOfRow(row: Bytes): Bytes {
-  return row.subarray(keyOffset);
+  return row.slice(keyOffset);
 }
 
 /** Whether a row with this key and value stands for the wall time `expires`. */

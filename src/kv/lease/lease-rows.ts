@@ -7,7 +7,7 @@
  * An id has 8 bytes, which are not all 0. `deadlineMs` is a lease time: a clock of the cluster that runs only while a leader
  * works. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
  */
-import { type Bytes, emptyBytes, toHex } from "../../lib/bytes.ts";
+import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
@@ -36,12 +36,12 @@ export function attachedRowKey(id: string, key: Bytes): Bytes {
 /** Returns the id in the key of a row of either kind. Throws DecodeError. */
 export function leaseIdIn(row: Bytes): string {
   if (row.length <= leaseIdBytes) throw new DecodeError("the row of a lease has no id");
-  return toHex(row.subarray(1, 1 + leaseIdBytes));
+  return new ByteReader(row, 1).id();
 }
 
 /** Returns the client's key in the key of an `a` row. */
 export function attachedKeyIn(row: Bytes): Bytes {
-  return row.subarray(1 + leaseIdBytes);
+  return row.slice(1 + leaseIdBytes);
 }
 
 export function encodeLeaseTimes({ ttlMs, deadlineMs }: LeaseTimes): Bytes {

@@ -5,6 +5,7 @@ import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
 import type { Store, StoreIterator } from "../store.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
+import { KeyFilter } from "./key-filter.ts";
 import {
   attachedKeyIn,
   attachedRowKey,
@@ -51,6 +52,8 @@ export class LeaseTable {
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
+  /** Spares most puts the search in `#byKey`. */
+  #filter = new KeyFilter();
   #deadlines = new DeadlineHeap<HeldLease>();
   #attachedBytes = 0;
 
@@ -78,7 +81,7 @@ export class LeaseTable {
 
   /** Returns the id of the lease of a client's key. */
   leaseOf(key: Bytes): string | undefined {
-    return this.#byKey.size === 0 ? undefined : this.#byKey.get(nameOf(key))?.id;
+    return this.#filter.mayHave(key) ? this.#byKey.get(nameOf(key))?.id : undefined;
   }
 
   /** Returns the keys of a lease, in their order. */
@@ -90,6 +93,7 @@ export class LeaseTable {
   load(): void {
     this.#byId.clear();
     this.#byKey.clear();
+    this.#filter = new KeyFilter();
     this.#deadlines = new DeadlineHeap();
     this.#attachedBytes = 0;
     for (const row of rowsOf(this.#store, leasePrefix))
@@ -138,11 +142,12 @@ export class LeaseTable {
 
   /** Takes a client's key out of its lease, if it has one. Each put calls this, so it never reads the store. */
   detach(key: Bytes, revision: number): void {
-    if (this.#byKey.size === 0) return;
+    if (!this.#filter.mayHave(key)) return;
     const name = nameOf(key);
     const lease = this.#byKey.get(name);
     if (lease === undefined) return;
     this.#byKey.delete(name);
+    this.#filter.count(key, -1);
     lease.keys!.delete(name);
     lease.keyBytes -= attachedBytesOf(key);
     this.#attachedBytes -= attachedBytesOf(key);
@@ -159,6 +164,7 @@ export class LeaseTable {
   #link(lease: HeldLease, key: Bytes): void {
     const name = nameOf(key);
     this.#byKey.set(name, lease);
+    this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);
     lease.keyBytes += attachedBytesOf(key);

@@ -6,11 +6,13 @@ import {
   foldLife,
   type KeyRecord,
   type Life,
+  readStored,
   type StoredRecord,
   valueOfRecord,
   withLifetime,
 } from "../record.ts";
 import type { Run } from "../run/run.ts";
+import { ShownRow } from "./shown-row.ts";
 
 /** A version of a key that was found in a memtable or a run. */
 export interface FoundVersion {
@@ -93,4 +95,27 @@ export function* versionsIn(
     const version = run.get(key, hash, sequence, fillCache);
     if (version !== undefined) yield version;
   }
+}
+
+/** When a key expires, in ms since 1970, and the length of its value. Undefined and 0 for a missing key. */
+export interface FoundExpiry {
+  readonly expires: number | undefined;
+  readonly valueBytes: number;
+}
+
+/** Reads the expiry in the newest version of a key. The layers are newest first. */
+export function expiryIn(
+  memtable: Memtable,
+  sealed: readonly { readonly memtable: Memtable }[],
+  runs: readonly Run[],
+  key: Bytes,
+): FoundExpiry {
+  const row = new ShownRow();
+  const address = memtable.find(key);
+  if (address !== -1) memtable.memory.readRow(address, row);
+  else {
+    const record = newestBelow(sealed, runs, key)?.record;
+    if (record !== undefined) readStored(record, 0, record.length, row);
+  }
+  return { expires: row.expires, valueBytes: row.valueEnd - row.valueStart };
 }
