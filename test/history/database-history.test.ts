@@ -16,6 +16,7 @@ const serializable: Record<string, string> = {
   "an earlier revision is read": "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-5 read x..z from 2 -> x=1",
   "a compacted revision is refused":
     "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-5 read x..z from 2 -> compacted 3",
+  "a slow scan loses its revision": "a 0-1 put x=1 @2; a 3-4 put x=2 @3; b 2-9 read x..z -> compacted 3",
   "a future revision is refused": "a 0-1 put x=1 @2; b 4-5 read x..z from 3 -> future",
   "a counter is incremented by two clients":
     "a 0-5 add n 1 -> 2 @3; b 0-5 add n 1 -> 1 @2; c 6-7 read a..z -> n=2 @3",
@@ -44,6 +45,8 @@ const notSerializable: Record<string, string> = {
     "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-5 read x..z from 2 -> -",
   "a revision that can be read is refused":
     "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-5 read x..z from 2 -> compacted 2",
+  "a scan loses a revision that is kept":
+    "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-9 read x..z -> compacted 3",
   "a present revision is refused as future": "a 0-1 put x=1 @2; b 4-5 read x..z from 2 -> future",
   "revisions against the order of time": "a 0-1 put x=1 @3; b 2-3 put y=1 @2",
   "reads that go back in time": "a 0-9 put x=1 @2; b 1-2 read a..z -> x=1 @2; c 3-4 read a..z -> - @1",

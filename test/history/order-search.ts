@@ -72,6 +72,8 @@ function follow(path: Path, operation: DatabaseOperation): Path | undefined {
     const ran = runTransaction(versions.at(at), at, transaction);
     return at <= present && isToldSo(operation, ran) ? path : undefined;
   }
+  // A slow scan has read its first page now, and a later compaction has removed this revision.
+  if (refusal === "ErrCompacted") return present < oldestRevision ? path : undefined;
   const revision = operation.revision ?? present + 1;
   const ran = runTransaction(versions.at(present), revision, transaction);
   if (!isToldSo(operation, ran)) return undefined;

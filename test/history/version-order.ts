@@ -229,6 +229,9 @@ function problemOfUntold(
   last: number,
   versions: Versions,
 ): string[] | undefined {
+  // A slow scan can lose the revision of its first page. That revision is not older than the start of the scan.
+  if (operation.refusal === "ErrCompacted")
+    return problemOfEarlierRead(operation, Math.ceil(first / 2), first, last, versions);
   // Nothing has changed after the last revision.
   const lastSeen = Math.min(last, Math.max(first, 2 * versions.revision));
   for (let place = first; place <= lastSeen; place++) {
