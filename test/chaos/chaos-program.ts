@@ -18,12 +18,14 @@ const counters = ["count/1", "count/2"];
 export class ChaosPrograms {
   readonly #connects: readonly (() => KVClient)[];
   readonly #prng: Prng;
+  readonly #compactMax: () => number;
   readonly #history: DatabaseOperation[] = [];
   #time = 0;
   #names = 0;
 
-  /** Each function makes the clients of one program. */
-  constructor(connects: readonly (() => KVClient)[], prng: Prng) {
+  /** Each function makes the clients of one program. `compactMax` is the option of `Workload`. */
+  constructor(connects: readonly (() => KVClient)[], prng: Prng, compactMax: () => number) {
+    this.#compactMax = compactMax;
     this.#connects = connects;
     this.#prng = prng;
   }
@@ -46,7 +48,14 @@ export class ChaosPrograms {
   /** The servers are replaced one after the other, so no client lives for the whole run. */
   async #runClient(client: KVClient, prng: Prng, signal: AbortSignal): Promise<void> {
     const now = () => ++this.#time;
-    const workload = new Workload({ client, name: `p${++this.#names}`, prng, prefix, now });
+    const workload = new Workload({
+      client,
+      name: `p${++this.#names}`,
+      prng,
+      prefix,
+      now,
+      compactMax: this.#compactMax,
+    });
     for (let left = operationsPerClient; left > 0 && !signal.aborted; left--) {
       this.#history.push(await workload.run());
       await sleep(prng.int(0, thinkMsMax), signal);

@@ -1,5 +1,6 @@
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { KVClient } from "../../src/client/kv-client.ts";
 import { BunClock } from "../../src/env/bun-clock.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { messageOf } from "../../src/lib/error.ts";
@@ -10,9 +11,11 @@ import { FrameProxy, RoutedNet } from "../e2e/proxy.ts";
 import { putMany } from "../e2e/put-many.ts";
 import { checkLinearizable } from "../history/linearizability.ts";
 import { toJsonLine } from "../history/operation.ts";
+import type { WatchCounts } from "../history/watcher.ts";
 import { backupFaults } from "./backup-faults.ts";
 import { ChaosClient } from "./chaos-client.ts";
 import { ChaosPrograms } from "./chaos-program.ts";
+import { ChaosWatchers } from "./chaos-watchers.ts";
 import { DirectReader } from "./direct-reader.ts";
 import type { Fault } from "./fault.ts";
 import { FaultStatistics } from "./fault-statistics.ts";
@@ -65,7 +68,7 @@ export interface ChaosReport {
 }
 
 /** Numbers of events that are not faults. */
-export interface ChaosEvents {
+export interface ChaosEvents extends WatchCounts {
   /** Snapshots that were installed, and transfers that were begun. */
   readonly snapshots: number;
   readonly snapshotsBegun: number;
@@ -130,6 +133,9 @@ class ChaosRun {
   readonly #keySpace: KeySpace;
   readonly #clients: ChaosClient[];
   readonly #programs: ChaosPrograms;
+  readonly #watchers = new ChaosWatchers();
+  /** For each client, a second one behind the same proxies, for watchers. */
+  readonly #watchingClients: KVClient[] = [];
   /** For each client, the ports of its proxies by the ports of the servers. */
   readonly #routes: Map<number, number>[] = [];
   /** The running readers, one for each server. */
@@ -175,11 +181,13 @@ class ChaosRun {
     for (const place of cluster.ports.keys()) this.#connect(place);
     const portsNow = () => this.#nodes.members.map((place) => cluster.ports[place]!);
     const connects = programTimeoutsMs.map((timeoutMs) => () => cluster.client({ timeoutMs }, portsNow()));
-    this.#programs = new ChaosPrograms(connects, prng.fork());
+    this.#programs = new ChaosPrograms(connects, prng.fork(), () => this.#watchers.revision);
   }
 
   /** Runs the faults and the clients, and checks the results. */
   async finish(): Promise<ChaosReport> {
+    const recording = this.#cluster.client({ timeoutMs: 20_000 });
+    await this.#watchers.start(recording, this.#watchingClients, new Prng(this.#options.seed));
     const over = new AbortController();
     const timer = setTimeout(() => over.abort(), this.#options.durationMs);
     const { signal } = over;
@@ -208,6 +216,7 @@ class ChaosRun {
   }
 
   async end(): Promise<void> {
+    this.#watchers.stop();
     await this.#cluster[Symbol.asyncDispose]();
   }
 
@@ -249,6 +258,7 @@ class ChaosRun {
     const { lanes, thinkMsMax, timeoutMs } = plan;
     const portsNow = () => this.#nodes.members.map((place) => this.#cluster.ports[place]!);
     const connect = () => this.#cluster.client({ timeoutMs, env }, portsNow());
+    this.#watchingClients.push(connect());
     const recorder = this.#recorder;
     const ledger = this.#ledger;
     const keySpace = this.#keySpace;
@@ -301,10 +311,12 @@ class ChaosRun {
 
   async #settle(): Promise<void> {
     this.#print("the faults are over: all nodes are killed and started once more");
+    this.#watchers.hurry();
     try {
       this.#problems.push(...(await settle(this.#nodes, this.#recorder, this.#ledger)));
       const client = this.#cluster.client({ timeoutMs: 20_000 });
       const problem = await this.#programs.problem(client);
+      this.#problems.push(...(await this.#watchers.problems(client, this.#recorder.history)));
       await client.close();
       if (problem !== undefined) this.#problems.push(problem);
     } catch (error) {
@@ -336,6 +348,7 @@ class ChaosRun {
       writeFileSync(join(folder, "history.jsonl"), this.#recorder.history.map(toJsonLine).join("\n"));
     }
     const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
+    const { watchedEvents, resumedWatches, compactedWatches } = this.#watchers.counts;
     const summary = [
       `${this.#describeCounts()}, all of them checked`,
       `faults: ${this.#faults.describe()}`,
@@ -344,6 +357,7 @@ class ChaosRun {
       `${this.#nodes.setBack} folders set back in the end, and refused; ${this.#nodes.copiesBeside} copies ran beside their originals`,
       `${this.#nodes.restoredKeys} keys read from the last of ${this.#nodes.backupCount} backups, restored`,
       `programs: ${this.#programs.counts.done} operations on many keys, ${this.#programs.counts.past} of them at earlier revisions`,
+      `watches: ${this.#watchers.revision} revisions recorded, ${watchedEvents} events compared, ${resumedWatches} resumed, ${compactedWatches} compacted`,
       this.#describeEvents(),
       this.#describeFiles(),
       `longest gap between kills, pauses and partitions ${seconds(this.#faults.longestGapMs)}`,
@@ -377,6 +391,7 @@ class ChaosRun {
     const logs = [...this.#cluster.ports.keys()].map((index) => this.#nodes.logOf(index));
     const sum = (of: (log: string) => number) => logs.reduce((total, log) => total + of(log), 0);
     return {
+      ...this.#watchers.counts,
       snapshots: sum(fetchesDone),
       snapshotsBegun: sum(fetchesBegun),
       replacementsBegun: this.#replacements.begun,

@@ -14,6 +14,8 @@ export interface WorkloadOptions {
   readonly now: () => number;
   /** All keys of the workload begin with this text. */
   readonly prefix: string;
+  /** Returns the highest revision up to which the program may compact. Default: no limit. */
+  readonly compactMax?: () => number;
 }
 
 /** What the client was told by one call. */
@@ -60,7 +62,8 @@ export class Workload {
 
   /** Makes old revisions unreadable. This changes no key, so there is no record of it. */
   async #compact(): Promise<void> {
-    const revision = Math.max(1, this.#revision - this.#prng.int(0, 40));
+    const most = Math.min(this.#revision, this.#options.compactMax?.() ?? this.#revision);
+    const revision = Math.max(1, most - this.#prng.int(0, 40));
     await this.#client.compact(revision).catch((error: unknown) => {
       if (!(error instanceof KVError)) throw error;
     });

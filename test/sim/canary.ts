@@ -26,6 +26,8 @@ export interface Canary {
   readonly hasPrograms?: boolean;
   /** Search only worlds with leases and times to live. */
   readonly hasLeases?: boolean;
+  /** Search only worlds with watchers. Without this, only worlds without them. */
+  readonly hasWatchers?: boolean;
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

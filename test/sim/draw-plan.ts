@@ -23,6 +23,8 @@ export interface DrawOptions {
   readonly hasPrograms?: boolean | undefined;
   /** Whether clients use leases and times to live. Default: in some of the worlds that are drawn without any option. */
   readonly hasLeases?: boolean | undefined;
+  /** Whether programs watch keys. Default: in half of the worlds that are drawn without options. */
+  readonly hasWatchers?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -54,7 +56,7 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
-  const plan = drawHolders(seed, options);
+  const plan = drawWatchers(seed, options);
   const prng = new Prng(seed ^ programStream);
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty || options.kinds;
   const hasPrograms = options.hasPrograms ?? (!isLater && prng.chance(1, 4));
@@ -69,6 +71,13 @@ function drawHolders(seed: number, options: DrawOptions): Plan {
   const hasLeases = options.hasLeases ?? (Object.keys(options).length === 0 && prng.chance(1, 3));
   const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
   return hasLeases && !hasForeigners ? { ...plan, holders: prng.int(1, 3) } : plan;
+}
+
+function drawWatchers(seed: number, options: DrawOptions): Plan {
+  const plan = drawHolders(seed, options);
+  const prng = new Prng(seed ^ watcherStream);
+  const hasWatchers = options.hasWatchers ?? (Object.keys(options).length === 0 && prng.chance(1, 2));
+  return hasWatchers ? { ...plan, watchers: prng.int(1, 4) } : plan;
 }
 
 function drawLevels(seed: number, options: DrawOptions): Plan {
@@ -359,4 +368,5 @@ const backupStream = 0xba_c4;
 const peerPortStream = 0x9e_e7;
 const levelStream = 0x1e_7e;
 const holderStream = 0x1e_a5_e5;
+const watcherStream = 0x3a_7c_4e;
 const programStream = 0x90_6a;

@@ -19,6 +19,7 @@ import { isForwarded } from "../../src/rpc/request.ts";
 import type { IndexRead, Read } from "../../src/service/caller.ts";
 import { Forwarder } from "../../src/service/forwarder.ts";
 import { KvService } from "../../src/service/kv-service.ts";
+import { EventPages } from "../../src/service/watch/event-pages.ts";
 
 /** Watches the cores and the state machines of a run from outside. An error that an observer throws ends the run. */
 export interface Observer {
@@ -233,6 +234,13 @@ const pageBytes = 120;
 StateMachine.prototype.writePage = function (this: StateMachine, output, read, limits, leaseMs): void {
   const isSmall = watcher !== undefined && limits.bytesMax !== Number.POSITIVE_INFINITY;
   writePage.call(this, output, read, isSmall ? { ...limits, bytesMax: pageBytes } : limits, leaseMs);
+};
+
+const nextEvents = EventPages.prototype.next;
+
+/** Pages of events are even smaller, so that a transaction needs several. */
+EventPages.prototype.next = function (this: EventPages, reader, events, upTo, bytes) {
+  return nextEvents.call(this, reader, events, upTo, watcher === undefined ? bytes : pageBytes / 2);
 };
 
 const { beginInstall } = Driver.prototype;

@@ -322,6 +322,8 @@ export interface Plan {
   readonly programs?: readonly ProgramPlan[];
   /** The number of clients that use leases and times to live. Most worlds have none. */
   readonly holders?: number;
+  /** The number of programs that watch keys. */
+  readonly watchers?: number;
   /** How much of the past the servers keep. Default: little. */
   readonly history?: History;
   readonly keys: number;
@@ -372,6 +374,7 @@ export function describePlan(plan: Plan): string[] {
   const disks = machines.map(({ writeMsMin, writeMsMax }) => `${writeMsMin}..${writeMsMax}`);
   return [
     `world: ${plan.founders} of ${machines.length} nodes, ${clients.length} clients (depth ${depths}), ${operations} operations on ${plan.keys} keys` +
+      `${plan.watchers ? `; ${plan.watchers} watchers` : ""}` +
       `${plan.holders === undefined ? "" : `; ${plan.holders} holders of leases`}` +
       `${programs.length === 0 ? "" : `; ${programs.length} programs with ${programs[0]!.operations} operations each, history ${JSON.stringify(plan.history)}`}`,
     `  network: ${weather.latencyMsMin}..${weather.latencyMsMax} ms, of 1000 frames ${weather.lossPerMille} lost, ` +

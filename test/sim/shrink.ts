@@ -50,6 +50,7 @@ async function dropIncidents(best: () => Plan, isStillRed: IsStillRed): Promise<
 function calmer(plan: Plan): Partial<Plan>[] {
   const { weather, machines, programs = [] } = plan;
   return [
+    ...(plan.watchers === undefined ? [] : [{ watchers: 1 }, { watchers: 0 }]),
     ...(programs.length > 0 ? [{ programs: [] }, { programs: programs.slice(0, 1) }] : []),
     { weather: { ...weather, lossPerMille: 0 } },
     { weather: { ...weather, duplicatePerMille: 0 } },

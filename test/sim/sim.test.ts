@@ -158,7 +158,7 @@ for (const [seed, what] of foundFromBackup)
   });
 
 test("seed 210531681992164: a client of a later version never tries the address of the leader among eighteen", async () => {
-  const { coverage } = await mustPass(210531681992164);
+  const { coverage } = await mustPass(210531681992164, { hasWatchers: false });
   expect(coverage.newCommands).toBeGreaterThan(0);
 });
 

@@ -1,6 +1,6 @@
 import type { MemberChange } from "../../src/client/kv-client.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { leaseLevel, supportedLevel, testLevel } from "../../src/kv/level.ts";
+import { historyLevel, leaseLevel, supportedLevel, testLevel } from "../../src/kv/level.ts";
 import type { Result } from "../../src/kv/result.ts";
 import type { StateMachine } from "../../src/kv/state-machine.ts";
 import { formatAddress } from "../../src/lib/address.ts";
@@ -50,6 +50,7 @@ import { type Ended, SimMachine } from "./sim-machine.ts";
 import { type NetWeather, SimNet } from "./sim-net.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { programPrefix, SimProgram } from "./sim-program.ts";
+import { SimWatchers } from "./sim-watchers.ts";
 import { type StoreWork, sumOfStoreWork } from "./sim-workers.ts";
 import { StateChecker } from "./state-checker.ts";
 import { StoreChecker } from "./store-checker.ts";
@@ -83,6 +84,7 @@ export class Simulation implements Observer {
   readonly clients: SimClient[];
   readonly #programs: readonly SimProgram[];
   readonly #holders: readonly LeaseHolder[];
+  readonly #watchers: SimWatchers;
   readonly net: SimNet;
   readonly #weather: NetWeather;
   readonly #raft: RaftChecker;
@@ -145,6 +147,7 @@ export class Simulation implements Observer {
     const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
     const base = plan.restored === undefined ? undefined : restoredBase;
     this.#state = new StateChecker(base, () => timeline.running?.nowMs ?? timeline.nowMs);
+    this.#watchers = new SimWatchers(this, this.#loop, this.#state);
     this.#raft = new RaftChecker(ticks(electionMinMs), (raft) => this.#isAlive(raft), base?.entry);
     this.#stores = new StoreChecker(ticks(electionMinMs), ticks(electionMaxMs));
     const { machines } = this;
@@ -208,6 +211,7 @@ export class Simulation implements Observer {
     return {
       ...{ ...counts, addressChanges, sharedAddresses },
       ...this.#state.lifetimes.counts,
+      ...this.#watchers.counts,
       dropped: this.#logs.dropped,
       hangingLeaders: this.#stores.hangingLeaders,
       wallMoves: this.#time.moves,
@@ -281,6 +285,7 @@ export class Simulation implements Observer {
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
     for (const client of [...this.clients, ...this.#programs, ...this.#holders]) client.start();
+    this.#watchers.start();
     return incidents;
   }
 
@@ -414,6 +419,7 @@ export class Simulation implements Observer {
       ),
     );
     this.#checkLastSilence(core);
+    if (this.#levels.level >= historyLevel) this.#watchers.catchUp(calmMsMax);
   }
 
   /** In a sound and idle cluster, a lease and a key are gone within a second after their time. */

@@ -45,7 +45,12 @@ export class EventPages {
    * Returns the next page of a watcher. `events` has all events of its bucket from its position to the revision `upTo`.
    * Returns undefined when a compaction has removed a value. Throws a KvraftError when the store cannot be read.
    */
-  next(watcher: Watcher, events: readonly KeptEvent[], upTo: number): Step | undefined {
+  next(
+    watcher: Watcher,
+    events: readonly KeptEvent[],
+    upTo: number,
+    pageBytes = eventPageBytes,
+  ): Step | undefined {
     const { selection, revision, passed } = watcher;
     const start = placeOf(events, revision) + passed;
     const first = events[start];
@@ -53,7 +58,7 @@ export class EventPages {
       return { page: this.empty(upTo), revision: Math.max(revision, upTo + 1), passed: 0 };
     const made = this.#made.get(first);
     if (made !== undefined && isSame(made.selection, selection)) return made.step;
-    const step = this.#make(watcher, events, start, upTo);
+    const step = this.#make(watcher, events, start, upTo, pageBytes);
     if (step !== undefined) this.#made.set(first, { selection, step });
     this.#recent.trim();
     return step;
@@ -80,11 +85,12 @@ export class EventPages {
     events: readonly KeptEvent[],
     start: number,
     upTo: number,
+    pageBytes: number,
   ): Step | undefined {
     const untilMs = this.#clock.monotonicMs() + watchTurnMs;
     const chosen: PageEvent[] = [];
     let at = start;
-    for (let bytes = 0; at < events.length && bytes < eventPageBytes; at++) {
+    for (let bytes = 0; at < events.length && bytes < pageBytes; at++) {
       if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
       if (!isWanted(selection, events[at]!)) continue;
       const event = this.#withRecords(events[at]!, selection.withPrevious, events === bucket.recent);
