@@ -47,7 +47,7 @@ export function parseCommandLine<Command extends Syntax>(
   commands: readonly Command[],
   general = globalFlags,
 ): Parsed<Command> {
-  const { positionals, given, beforeDashes } = tokenize(args, [
+  const { positionals, given, beforeDashes, flagProgram } = tokenize(args, [
     ...general,
     ...commands.flatMap(({ flags }) => flags),
   ]);
@@ -63,7 +63,8 @@ export function parseCommandLine<Command extends Syntax>(
   const settings = settingsOf(values);
   if (values.has("version")) return { kind: "version", settings };
   if (command === undefined) return { kind: "nothing" };
-  const program = command.runsProgram && positionals.splice(Math.max(1, beforeDashes));
+  const program = command.runsProgram ? positionals.splice(Math.max(1, beforeDashes)) : flagProgram;
+  for (const text of flagProgram ?? []) checkText(text, command);
   const rest = positionals.slice(wordsOf(command, positionals));
   checkCount(command, rest);
   const ownNames = new Set(command.flags.map((flag) => flag.name));
@@ -169,11 +170,12 @@ interface GivenFlag {
  * commands. Therefore a flag must not be a switch (a flag without a value) in one command and take a value in another.
  *
  * An argument such as -5 is a number and no flag. `beforeDashes` is the number of positionals before `--`.
+ * `flagProgram` is the rest of the line after a flag with `takesProgram`.
  */
 function tokenize(
   args: readonly string[],
   all: readonly Flag[],
-): { positionals: string[]; given: GivenFlag[]; beforeDashes: number } {
+): { positionals: string[]; given: GivenFlag[]; beforeDashes: number; flagProgram?: string[] } {
   const options = Object.fromEntries(
     all.map(({ name, short, value }) => [
       name,
@@ -195,6 +197,15 @@ function tokenize(
   let numberAt = -1;
   let beforeDashes = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
+    if (
+      token.kind === "option" &&
+      all.some(({ name, takesProgram }) => takesProgram && name === token.name)
+    ) {
+      const words = [...(token.inlineValue ? [token.value] : []), ...args.slice(token.index + 1)];
+      const flagProgram = words[0] === "--" ? words.slice(1) : words;
+      given.push({ name: token.name, raw: token.rawName, value: flagProgram[0], isInline: false });
+      return { positionals, given, beforeDashes, flagProgram };
+    }
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\d/.test(args[token.index]!)) {

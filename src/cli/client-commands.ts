@@ -24,6 +24,7 @@ import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
 import { statusCommand } from "./status.ts";
 import { txnCommand } from "./transaction/txn.ts";
+import { watchCommand } from "./watch/watch.ts";
 
 /** The commands that read and change keys. */
 export const keyCommands: readonly Command[] = [
@@ -35,6 +36,7 @@ export const keyCommands: readonly Command[] = [
   casCommand,
   txnCommand,
   historyCommand,
+  watchCommand,
   compactCommand,
   exportCommand,
   importCommand,

@@ -9,7 +9,7 @@ import type { InterruptStatus } from "./exit-status.ts";
  * also use the process or the disk directly:
  *
  * - `server` and `dev` run servers.
- * - `lock` and `elect` run another program.
+ * - `lock`, `elect` and `watch --exec` run another program.
  * - `doctor` and `snapshot` read and write files.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
@@ -69,6 +69,7 @@ export type Client = Pick<
   | "scan"
   | "count"
   | "versions"
+  | "watch"
   | "put"
   | "putIfAbsent"
   | "putIfRevision"
@@ -146,6 +147,8 @@ export interface Flag {
   readonly summary: string;
   /** Whether the value of the flag may be any bytes. Otherwise the value must be text. */
   readonly takesBytes?: true;
+  /** Whether the rest of the command line is another program and its arguments. */
+  readonly takesProgram?: true;
   /** Help does not show this flag. It is for programs that start kvraft, such as `kvraft dev`, and not for people. */
   readonly isHidden?: true;
 }
@@ -184,7 +187,7 @@ export interface Command extends Syntax {
 export interface Call {
   readonly settings: Settings;
   readonly positionals: readonly string[];
-  /** Only for a command with `runsProgram`: the arguments after `--`. */
+  /** Another program and its arguments: see `runsProgram` of a command, and `takesProgram` of a flag. */
   readonly program?: readonly string[];
   /**
    * The flags that the user gave, by their names. The flags that every command takes are in `settings` instead. A flag

@@ -11,7 +11,7 @@ import { KvraftError } from "../lib/error.ts";
  * | 3 | No server accepted the request (none was reachable, or there was no leader). Nothing was changed. |
  * | 4 | The server refused the request. |
  * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or stdout took no more data. |
- * | 126, 127 | The command under `lock` or `elect` cannot be started, or was not found. |
+ * | 126, 127 | The command of `lock`, `elect` or `watch --exec` cannot be started, or was not found. |
  * | 130, 143 | A signal ended the command: SIGINT, SIGTERM. |
  */
 export const exitStatus = {

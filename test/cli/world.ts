@@ -180,6 +180,7 @@ export class FakeClient implements Client {
   declare expire: Client["expire"];
   declare persist: Client["persist"];
   declare leases: Client["leases"];
+  declare watch: Client["watch"];
   declare lock: Client["lock"];
   declare elect: Client["elect"];
   declare observe: Client["observe"];

@@ -5,8 +5,15 @@
  */
 
 import { replyOf } from "../../src/client/call-reply.ts";
+import { readNotice } from "../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { checkCommand, decodeCommand, encodeCommand } from "../../src/kv/command.ts";
+import {
+  decodeEventPage,
+  decodeOrders,
+  encodeEventPage,
+  encodeOrder,
+} from "../../src/kv/history/watch-messages.ts";
 import { userKey } from "../../src/kv/keys.ts";
 import { writeLeasePage } from "../../src/kv/lease/lease-page.ts";
 import { decodeLeasePage, leasesRead } from "../../src/kv/lease/lease-read.ts";
@@ -75,6 +82,7 @@ import {
   randomRefusal,
   randomResult,
 } from "./values.ts";
+import { randomEventPage, randomNotice, randomOrders } from "./watch-values.ts";
 
 /** One decoder. `again` decodes a body and encodes the value again, when there is an encoder. */
 interface Decoder {
@@ -325,6 +333,27 @@ const decoders: readonly Decoder[] = [
   ),
   page,
   leasePage,
+  pair(
+    "list of orders for watches",
+    randomOrders,
+    (orders) =>
+      encoded((writer) => {
+        for (const order of orders) encodeOrder(writer, order);
+      }),
+    (bytes) => decodeOrders(new ByteReader(bytes)),
+  ),
+  pair(
+    "page of events",
+    randomEventPage,
+    (events) => encoded((writer) => encodeEventPage(writer, events)),
+    (bytes) => decodeEventPage(new ByteReader(bytes)),
+  ),
+  {
+    name: "notice to a watch",
+    draw: randomNotice,
+    decode: (bytes) => readNotice(new ByteReader(bytes)),
+    again: undefined,
+  },
   pair(
     "result",
     randomResult,

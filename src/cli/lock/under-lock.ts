@@ -9,6 +9,7 @@ import { formatDuration } from "../../config/units.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { messageOf } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
+import { cannotStart } from "../cannot-start.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { describeError, exitStatus, Interruption } from "../exit-status.ts";
 import { durationWithUnit, parseTtl } from "../kv/lifetime-flags.ts";
@@ -120,12 +121,7 @@ async function runProgram(
   try {
     group = new ProcessGroup(program, variables);
   } catch (error) {
-    const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
-    const why = isMissing
-      ? "there is no such program; for a line of the shell, write sh -c 'LINE'"
-      : messageOf(error);
-    stderr.write(`kvraft: Cannot start ${name}: ${why}\n`);
-    return isMissing ? exitStatus.notFound : exitStatus.cannotStart;
+    return cannotStart(stderr, program[0]!, error);
   }
   try {
     const { signal } = lock;

@@ -71,8 +71,8 @@ export class ReplSession {
   }
 
   /**
-   * Stops a command that prints a long list, an import or an export. Returns false when no such command runs. Other
-   * commands cannot be stopped, because their requests are under way.
+   * Stops a command that prints a long list, a watch, an import or an export. Returns false when no such command runs.
+   * Other commands cannot be stopped, because their requests are under way.
    */
   stopCommand(): boolean {
     this.#isStopped ||= this.#isPrinting || this.#interrupt !== undefined;

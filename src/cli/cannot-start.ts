@@ -1,0 +1,16 @@
+import { messageOf } from "../lib/error.ts";
+import type { Output } from "./context.ts";
+import { exitStatus } from "./exit-status.ts";
+
+/** Tells why another program did not start. Returns the exit status that a shell has for this error. */
+export function cannotStart(stderr: Output, program: string, error: unknown): number {
+  if (error instanceof Error && "code" in error && error.code === "ENOENT") return notFound(stderr, program);
+  stderr.write(`kvraft: Cannot start ${JSON.stringify(program)}: ${messageOf(error)}\n`);
+  return exitStatus.cannotStart;
+}
+
+export function notFound(stderr: Output, program: string): number {
+  const why = "there is no such program; for a line of the shell, write sh -c 'LINE'";
+  stderr.write(`kvraft: Cannot start ${JSON.stringify(program)}: ${why}\n`);
+  return exitStatus.notFound;
+}

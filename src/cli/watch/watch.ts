@@ -1,0 +1,164 @@
+import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
+import { eventKinds } from "../../kv/history/event-row.ts";
+import { compareBytes } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Command, Context, Settings } from "../context.ts";
+import { exitStatus, Interruption } from "../exit-status.ts";
+import { untilInterrupted } from "../interruption.ts";
+import { numberFlag, rangeFlags, rangeOf, rangeOptions } from "../kv/range-flags.ts";
+import { recordFields, writeField } from "../kv/record-lines.ts";
+import { LineWriter } from "../line-writer.ts";
+import { decodeArgument, jsonField } from "../output.ts";
+import { withClient } from "../with-client.ts";
+import { EventProgram } from "./event-program.ts";
+
+export const watchCommand: Command = {
+  name: "watch",
+  foreignNames: ["subscribe", "psubscribe", "monitor", "tail", "follow"],
+  summary: "Print the changes of keys as they happen",
+  usage: "[key]",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  takesBytes: true,
+  keyArguments: 1,
+  flags: [
+    ...rangeFlags,
+    { name: "from", value: "N", summary: "begin with the changes of revision N (default: the next change)" },
+    { name: "type", value: "TYPE,...", summary: "only these types of change: put, delete, expired" },
+    { name: "previous", summary: "also print the value that the key had before" },
+    { name: "limit", value: "N", summary: "end after N changes" },
+    {
+      name: "exec",
+      value: "COMMAND...",
+      takesProgram: true,
+      summary: "run the rest of the line for each change",
+    },
+  ],
+  details: [
+    "Prints one line for each change: the revision, put, delete or expired, the key, and the value. --previous adds a",
+    "fifth field. Without a key or a range, all keys are watched. When a server fails, the watch goes on at another",
+    "one, and no change is missed or repeated. --timeout limits only the start.",
+    "",
+    "--exec runs a command without a shell, for one change after the other. The command gets the value on stdin, and",
+    "KVRAFT_KEY, KVRAFT_TYPE and KVRAFT_REVISION in its environment. When it fails, the watch says so and goes on.",
+    "",
+    "Exit status:",
+    "  0    Ctrl-C or --limit has ended the watch",
+    "  3    no server answered at the start",
+    "  4    the next changes are not kept any more; stderr names the oldest revision for --from",
+    "  126  the command of --exec cannot be started; 127 if it was not found",
+  ].join("\n"),
+  examples: [
+    "kvraft watch greeting",
+    "kvraft watch --prefix user/ --from 120 -o json",
+    "kvraft watch settings --type put --exec sh -c 'cat > settings.txt'",
+  ],
+  run: async (context, call) => {
+    const options = optionsOf(call);
+    const limit = numberFlag(call, "limit", watchCommand) ?? Number.POSITIVE_INFINITY;
+    const program = call.program && new EventProgram(call.program, context.stderr, call.settings.encoding);
+    const problem = program?.check();
+    if (problem !== undefined) return problem;
+    return withClient(context, call.settings, async (client) => {
+      const onDelay = (reason: string | undefined) =>
+        context.stderr.write(
+          reason === undefined
+            ? "kvraft: the watch goes on\n"
+            : `kvraft: the watch looks for a server: ${reason}\n`,
+        );
+      const watch = client.watch({ ...options, onDelay });
+      try {
+        return await untilInterrupted(context, () =>
+          printEvents(context, call.settings, watch, limit, program),
+        );
+      } catch (error) {
+        if (!(error instanceof Interruption)) throw error;
+        return error.status === exitStatus.interrupted ? exitStatus.done : error.status;
+      } finally {
+        watch.close();
+        await program?.stop();
+      }
+    });
+  },
+};
+
+function optionsOf(call: Call): WatchOptions {
+  const from = numberFlag(call, "from", watchCommand);
+  const names = call.flags.get("type")?.toString().split(",") ?? eventKinds;
+  const types = names.map((name) => {
+    const type = eventKinds.find((kind) => kind === name);
+    if (type !== undefined) return type;
+    throw usageError(
+      `--type has ${JSON.stringify(name)}, must be some of ${eventKinds.join(",")}`,
+      watchCommand,
+    );
+  });
+  return {
+    ...keysOf(call),
+    ...(from !== undefined && { from }),
+    types,
+    previous: call.flags.has("previous"),
+  };
+}
+
+function keysOf(call: Call): WatchOptions {
+  const [key] = call.positionals;
+  const flag = rangeFlags.find(({ name }) => call.flags.has(name));
+  if (key !== undefined && flag !== undefined)
+    throw usageError(`watch found a key and --${flag.name}; give only one of them`, watchCommand);
+  if (key !== undefined) return { key: decodeArgument(key, call.settings.encoding, "key") };
+  const range = rangeOf(call, watchCommand);
+  if (range.end === undefined || compareBytes(range.start, range.end) < 0) return rangeOptions(range);
+  throw usageError("The range is empty; wanted --start before --end, and both within --prefix", watchCommand);
+}
+
+/** Returns the exit status. */
+async function printEvents(
+  { stdout, stderr }: Context,
+  settings: Settings,
+  watch: Watch,
+  limit: number,
+  program: EventProgram | undefined,
+): Promise<number> {
+  const from = (await watch.started) + 1;
+  if (stderr.isTerminal) stderr.write(`watching from revision ${from}; Ctrl-C ends the watch\n`);
+  // The answer shows whether --from is in the future.
+  watch.requestProgress();
+  const lines = new LineWriter(stdout);
+  let left = limit;
+  for await (const { revision, events } of watch) {
+    if (revision < from - 1)
+      stderr.write(`kvraft: the server has revision ${revision}; the watch waits for revision ${from}\n`);
+    for (const event of events) {
+      writeEvent(lines, event, settings);
+      await lines.endLine();
+      if (!(await lines.flush())) return exitStatus.done;
+      const status = await program?.run(event);
+      if (status !== undefined || --left === 0) return status ?? exitStatus.done;
+    }
+  }
+  return exitStatus.done;
+}
+
+function writeEvent(lines: LineWriter, event: WatchEvent, settings: Settings): void {
+  const { type, revision, key, record, previous } = event;
+  if (settings.format === "json") {
+    const fields =
+      record === undefined ? jsonField("key", key, settings.encoding) : recordFields(key, record, settings);
+    return lines.text(
+      JSON.stringify({
+        ...fields,
+        type,
+        revision,
+        previous: previous && recordFields(key, previous, settings),
+      }),
+    );
+  }
+  lines.text(`${revision}`);
+  lines.text(type);
+  writeField(lines, key, settings);
+  if (record !== undefined) writeField(lines, record.value, settings);
+  if (previous === undefined) return;
+  if (record === undefined) lines.text("");
+  writeField(lines, previous.value, settings);
+}
