@@ -51,7 +51,13 @@ import {
   encodeJoin,
   type NamedMember,
 } from "../../src/rpc/member-messages.ts";
-import { decodeAnswerHead, decodeRefusal, encodeAnswerHead, encodeRefusal } from "../../src/rpc/reply.ts";
+import {
+  type AnswerHead,
+  decodeAnswerHead,
+  decodeRefusal,
+  encodeAnswerHead,
+  encodeRefusal,
+} from "../../src/rpc/reply.ts";
 import { decodeRequestHead, encodeRequestHead } from "../../src/rpc/request.ts";
 import {
   decodeSnapshotHead,
@@ -300,9 +306,19 @@ const decoders: readonly Decoder[] = [
   ),
   pair(
     "head of an answer",
-    (prng) => ({ term: randomNumber(prng), revision: randomNumber(prng) }),
+    (prng) =>
+      ({
+        term: randomNumber(prng),
+        revision: randomNumber(prng),
+        ageMs: undefined,
+        wallMs: undefined,
+      }) as AnswerHead,
     (head) => encoded((writer) => encodeAnswerHead(writer, 0, head)),
-    (bytes) => decodeAnswerHead(new ByteReader(bytes, Math.min(1, bytes.length))),
+    (bytes) => ({
+      ageMs: undefined,
+      wallMs: undefined,
+      ...decodeAnswerHead(new ByteReader(bytes, Math.min(1, bytes.length))),
+    }),
   ),
   pair(
     "refusal",

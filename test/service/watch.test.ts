@@ -281,3 +281,12 @@ test("the server opens no watch for an inverted range or a malformed order, and 
   expect(replies.map(({ status }) => status)).toEqual(["OK", "NoKeyValue", "OK", "OK"]);
   expect(await watchCounts()).toEqual([1]);
 });
+
+test("progress also tells of other keys that changed right after the last event", async () => {
+  await start(1);
+  for (const key of ["a", "other"]) await put(key);
+  expect(await new Lines(client.watch({ key: "a", from: 2, progress: true })).until(2)).toEqual([
+    "2 put a",
+    "3",
+  ]);
+});

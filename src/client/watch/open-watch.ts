@@ -121,10 +121,10 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
     // A server that is behind the last one may tell an older revision.
-    const isFurther = upTo > Math.max(this.#upTo, this.from - 1);
+    const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
     if (events.length > 0) this.#state = "paused";
-    else if (isFurther && this.options.progress === true) this.#addProgress();
+    if (isFurther && this.options.progress === true) this.#addProgress();
     this.#deliver();
   }
 

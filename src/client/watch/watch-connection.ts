@@ -147,13 +147,15 @@ export class WatchConnection {
   readonly #check = (): void => {
     this.#timer = undefined;
     if (!this.#owner?.hasWatches()) return;
+    this.#timer = this.#clock.after(checkEveryMs, this.#check);
+    // The dial has a time limit of its own.
+    if (!this.#end.isConnected) return;
     const { isReady } = this.#end;
     this.#badChecks = isReady && this.#isFresh ? 0 : this.#badChecks + 1;
     if (this.#badChecks === badChecksMax) {
       const problem = isReady ? "has no leader, or is far behind the leader" : "does not answer";
       return this.#owner.failed(`${this.#name} ${problem}`, false);
     }
-    this.#timer = this.#clock.after(checkEveryMs, this.#check);
     this.#request();
     if (this.#badChecks === 0) this.#owner.works();
   };

@@ -13,7 +13,7 @@ export interface FollowOptions extends GivenRange {
   /** Each event also has the record that its key had before. */
   readonly previous?: boolean;
   /**
-   * While only other keys change, an update without events tells the present revision about every 5 seconds. A program that
+   * After changes of other keys, an update without events tells the revision within about 5 seconds. A program that
    * stores its position needs this, because the servers keep old revisions only for some time.
    */
   readonly progress?: boolean;

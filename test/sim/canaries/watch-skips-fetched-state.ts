@@ -9,6 +9,7 @@ export const canary: Canary = {
       to: "",
     },
   ],
+  kinds: ["isolate", "partition", "lag-crash"],
   hasWatchers: true,
   runsMax: 100,
 };
