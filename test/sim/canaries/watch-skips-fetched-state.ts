@@ -11,5 +11,6 @@ export const canary: Canary = {
   ],
   kinds: ["isolate", "partition", "lag-crash"],
   hasWatchers: true,
-  runsMax: 100,
+  firstSeed: 21,
+  runsMax: 300,
 };
