@@ -135,3 +135,12 @@ test("a folder is refused as a cluster", () => {
   expect(() => new KvraftClusterLevel("./data")).toThrow("a URL looks like kvraft://");
   expect(() => new KvraftClusterLevel({} as never)).toThrow("wanted a URL such as");
 });
+
+test("keys of the largest size work as bounds", async () => {
+  const { world, db } = await served();
+  const keys = keysUpTo(40).map((key) => key.padEnd(64 * 1024, "k"));
+  await world.wait(db.batch(keys.map((key) => ({ type: "put", key, value: "" }))));
+  expect(await world.wait(db.has(keys[0]!))).toBe(true);
+  await world.wait(db.clear({ gt: keys[0]!, lte: keys[2]! }));
+  expect((await world.wait(db.keys().all())).length).toBe(38);
+});
