@@ -1,7 +1,7 @@
 import { isQuorum, isRefused } from "./quorum.ts";
 import type { Configuration, NodeId, RequestVote } from "./types.ts";
 
-/** Counts the votes in one campaign of this node. Only voters count, and only the first answer of each. */
+/** Tallies the votes in one election of this node. Ignores non-voters, and every answer of a voter after its first. */
 export class Ballot {
   readonly #votes = new Map<NodeId, boolean>();
 
@@ -17,12 +17,11 @@ export class Ballot {
 }
 
 /**
- * Returns whether the candidate `own` has priority over the candidate `other`: both logs end with the same entry, and
- * the id of `own` is higher. Then `own` does not vote for `other`.
+ * Breaks the tie between two pre-candidates whose logs end with the same entry: returns true if `own` has the higher id.
+ * `own` then refuses its pre-vote to `other`. Returns false if the logs end differently.
  *
- * When a leader dies, several followers may start to campaign at the same moment. Without a priority each would vote
- * for itself, none would win, and all would wait for another timeout. The caller uses the priority only for a short
- * time after the start of its campaign, so that a node that cannot win does not block the others.
+ * This avoids a split vote when several followers campaign at once. The caller applies it only just after its own campaign
+ * began, so that a node that cannot win does not block the others.
  */
 export function hasPriority(
   own: Pick<RequestVote, "from" | "last">,

@@ -14,7 +14,7 @@ interface LoggedConfiguration {
  * node uses the configuration before it again.
  */
 export class Configurations {
-  /** In ascending order of their indexes. The first one is committed. */
+  /** The configurations, oldest first. Only the first one is known to be committed. */
   readonly #stack: LoggedConfiguration[];
 
   /** `index` is the index of the last applied entry. `configuration` was in force after that entry. */
@@ -26,7 +26,7 @@ export class Configurations {
     return this.#stack[this.#stack.length - 1]!.configuration;
   }
 
-  /** Whether the newest configuration is committed. The next change may begin only then (paper 6). */
+  /** Whether the newest configuration is committed. The next membership change may begin only then (paper 6). */
   get isSettled(): boolean {
     return this.#stack.length === 1;
   }
@@ -53,7 +53,7 @@ export class Configurations {
     while (this.#stack[this.#stack.length - 1]!.index >= from) this.#stack.pop();
   }
 
-  /** Notes that the log is committed up to `index`. Returns whether this committed a configuration. */
+  /** Call when the commit index reaches `index`. Returns true if that committed a new configuration. */
   commitTo(index: Index): boolean {
     if (this.#stack.length === 1) return false;
     let settled = 0;

@@ -67,12 +67,12 @@ export function describeState(state: RaftState): string {
   );
 }
 
-/** Describes a confirmed read: `read 7 at 4` is read 7, which must see all entries up to index 4. */
+/** Describes a confirmed read. `read 7 at 4` means: the read with id 7 may be answered once entry 4 is applied. */
 export function describeRead(read: ReadState): string {
   return `read ${read.context} at ${read.index}`;
 }
 
-/** A description shows data of at most this many bytes. For longer data it shows only the length. */
+/** `describeData` prints entry data up to this size. For longer data it prints only the length. */
 const shownBytesMax = 32;
 
 function describeData(data: Uint8Array): string {

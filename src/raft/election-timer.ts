@@ -2,14 +2,14 @@ import { assert } from "../lib/assert.ts";
 import type { Chance } from "./types.ts";
 
 /**
- * When the process of the leader has ended, each follower waits for a random number of ticks, at most this many, and
- * then campaigns. So two followers rarely campaign at the same moment.
+ * The longest delay before a follower starts an election once it knows that the leader's process has exited. The delay is
+ * random, to avoid split votes.
  */
 const leaderGoneTicksMax = 4;
 
 /**
- * Measures how long this node has not heard from a leader. Each reset draws a new random timeout, so that nodes rarely
- * campaign at the same moment (paper 5.2).
+ * The election timer, in ticks. Each reset draws a new random timeout, so that nodes rarely campaign at the same moment
+ * (paper 5.2).
  */
 export class ElectionTimer {
   /** Ticks since the last reset. */
@@ -36,7 +36,7 @@ export class ElectionTimer {
     this.#timeout = this.#chance.int(this.#min, this.#max);
   }
 
-  /** Shortens the timeout to a few ticks from now. Called when the process of the leader has ended. */
+  /** Shortens the timeout to a few ticks from now. Called when the leader's process has exited. */
   shorten(): void {
     this.#timeout = Math.min(this.#timeout, this.elapsed + this.#chance.int(1, leaderGoneTicksMax));
   }

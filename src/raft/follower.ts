@@ -16,15 +16,12 @@ type Answer = Pick<AppendEntriesReply, "accepted" | "index" | "hint">;
 export class Follower {
   readonly #log: RaftLog;
   readonly #onAppended: (entries: readonly Entry[]) => void;
-  /**
-   * In the term `#accepted.term`, this node's log equals the leader's log up to `#accepted.index`. These entries may
-   * not be durable yet.
-   */
+  /** How far this log is known to match the leader's: up to `index`, for the leader of `term`. May not be durable yet. */
   #accepted: EntryId = { term: 0, index: 0 };
 
   /**
-   * `onAppended` is called after the entries of a message were added to the log. It receives only those that are new in
-   * this log. The log has dropped its old entries from the index of the first new one on.
+   * `onAppended` is called after each accepted AppendEntries with the entries that were new to `log`. Conflicting old
+   * entries have been truncated by then.
    */
   constructor(log: RaftLog, onAppended: (entries: readonly Entry[]) => void) {
     this.#log = log;
@@ -42,8 +39,8 @@ export class Follower {
    */
   appendEntries(message: AppendEntries): Answer {
     const { prev, term } = message;
-    // This log has already applied and dropped the entry `prev`. Committed entries are the same in all logs (paper
-    // 5.4.3). So the two logs are equal at least up to this node's commit index.
+    // The entry `prev` was compacted out of this log, so its term cannot be compared. Accept up to this node's commit
+    // index: committed entries are the same in all logs (paper 5.4.3).
     if (prev.index < this.#log.firstIndex - 1) return acceptance(this.#log.commit, term);
     if (!this.#log.has(message.prev))
       return { accepted: false, index: prev.index, hint: this.#log.lastAgreement(prev) };
@@ -60,18 +57,18 @@ export class Follower {
   }
 
   /**
-   * Answers the offer of a snapshot. `start` is the last entry that the leader's log no longer holds. Returns undefined
-   * if this node lacks entries up to `start`, and so needs the snapshot. Otherwise returns an acceptance.
+   * Answers the offer of a snapshot. `start` is the last entry that was compacted out of the leader's log. Returns
+   * undefined if this node lacks entries up to `start`, and so needs the snapshot. Otherwise returns an acceptance.
    */
   installSnapshot({ start, term }: InstallSnapshot): Answer | undefined {
-    // The leader has dropped its entries up to `start`, so these entries are committed.
+    // The leader has compacted its log up to `start`, and it compacts only committed entries.
     if (this.#log.has(start)) this.#log.commitTo(start.index);
     const index = this.#log.commit;
     return index < start.index ? undefined : acceptance(index, term);
   }
 }
 
-/** Creates this answer: the log of this node equals the log of the leader of `term` up to `index`. */
+/** Returns a successful AppendEntries answer: this node's log matches that of the leader of `term` up to `index`. */
 export function acceptance(index: Index, term: Term): Answer {
   return { accepted: true, index, hint: { index, term } };
 }

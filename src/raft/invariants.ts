@@ -30,8 +30,8 @@ export function checkState(state: RaftState): void {
 }
 
 /**
- * Checks one step of a node. `before` and `after` are its states before and after one call of a method of `Raft`. The
- * node must not have restarted in between.
+ * Asserts that a state transition is legal in Raft. `before` and `after` are a node's states before and after one call of a
+ * method of `Raft`. The node must not have restarted in between.
  */
 export function checkStep(before: RaftState, after: RaftState): void {
   assert(before.id === after.id, "a step belongs to one node");
@@ -55,7 +55,7 @@ export function checkStep(before: RaftState, after: RaftState): void {
   }
 }
 
-/** Checks the progress that a leader has recorded for its followers. `state` is the state of the leader. */
+/** Asserts that each follower's `match` and `next` are consistent with the leader's log. `state` is the leader's. */
 export function checkProgress(state: RaftState, progress: ReadonlyMap<NodeId, Readonly<Progress>>): void {
   for (const { match, next, inFlightBytes, inFlightCount } of progress.values()) {
     assert(match < next, "what is known to agree is not sent again");

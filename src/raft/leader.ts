@@ -20,13 +20,13 @@ export interface LeaderOptions {
   /** Returns the configuration that is in force now. */
   readonly configuration: () => Configuration;
   readonly log: RaftLog;
-  /** One AppendEntries message contains at most this many bytes of entry data, but may always contain one entry. */
+  /** The maximum bytes of entry data in one AppendEntries message. A single larger entry is sent alone. */
   readonly appendBytesMax: number;
   /** For each follower, the leader stops sending entries while this many bytes are sent but not acknowledged. */
   readonly windowBytesMax: number;
   /**
-   * A probe asks a follower whether its log has a certain entry. The leader repeats a probe, or the offer of a
-   * snapshot, if the follower has not answered after this many ticks.
+   * The retry interval for an unanswered snapshot offer or probe. A probe is an AppendEntries message that searches for the
+   * last entry that leader and follower have in common.
    */
   readonly probeTicks: number;
   /**
@@ -37,15 +37,12 @@ export interface LeaderOptions {
   readonly send: (message: Message) => void;
 }
 
-/**
- * For each follower, at most this many messages with entries may be unacknowledged. This limits the memory when entries
- * are tiny.
- */
+/** The maximum number of unacknowledged AppendEntries messages per follower. Bounds memory when entries are tiny. */
 const windowMessagesMax = 256;
 
 /**
- * Represents the leadership of this node in one term: the progress of the followers, the commit rule, the confirmation
- * of reads, and the transfer of the leadership. Each term gets a new object, so no state of an old term can remain.
+ * The leader role for one term: replicates the log to the followers, advances the commit index, confirms reads, and
+ * transfers the leadership. Each term gets a new object, so no state leaks from an earlier term.
  */
 export class Leader {
   readonly #options: LeaderOptions;
@@ -55,7 +52,7 @@ export class Leader {
    * The index of the first entry of this term. Older entries are committed only together with this entry (paper 5.4.2).
    */
   readonly #firstIndex: Index;
-  /** The transfer under way: the next leader, the ticks since the transfer began, and whether TimeoutNow was sent. */
+  /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
   /**
@@ -107,10 +104,11 @@ export class Leader {
   }
 
   /**
-   * Starts to transfer the leadership to the voter `to`, or else to the voter that has acknowledged the most entries.
-   * The leader asks this voter to campaign as soon as it has the whole log, and gives up after `stuckTicks`. Another
-   * call for the same voter does not extend this time. Returns false if the voter does not exist or has not answered
-   * lately.
+   * Starts a leadership transfer to the voter `to`, by default to the voter that has acknowledged the most entries. Returns
+   * false if there is no such voter, or if it has not replied recently.
+   *
+   * The target gets TimeoutNow once it has the whole log. The transfer times out after `stuckTicks`; another call for the
+   * same target does not restart this timeout.
    */
   transferTo(to: NodeId | undefined): boolean {
     const chosen = to ?? this.#mostAdvanced();
@@ -129,13 +127,10 @@ export class Leader {
     if (to !== undefined) this.#sendTimeoutNow(to);
   }
 
-  /**
-   * Sends all that is due: the next entries, the heartbeats that confirm reads, and the request to take over the
-   * leadership.
-   */
+  /** Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a transfer. */
   flush(): void {
     for (const [id, progress] of this.#progress) this.#sendAppendEntries(id, progress);
-    // After a change of the configuration, the answers so far may already be a quorum, which confirms reads.
+    // A membership change may have turned the heartbeat replies received so far into a quorum, so check again.
     this.#confirmReads();
     this.#beginReadRound();
     this.#continueTransfer();
@@ -146,10 +141,9 @@ export class Leader {
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
     for (const [to, { match }] of this.#progress) {
-      // If a follower's log ends before the commit index of a heartbeat, the follower reports that its disk has lost
-      // entries. This report must never be wrong. So the leader sends at most the index that the follower has
-      // acknowledged. It sends 0 until an entry of its own term is committed, because only this commit proves that a
-      // quorum has the same log.
+      // A follower whose log ends before `commit` reports that its disk has lost entries. To rule out a false alarm, send
+      // no more than the follower has acknowledged (`match`). Send 0 until an entry of this term is committed, because only
+      // that proves that a quorum shares this leader's log.
       const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
       this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
     }
@@ -160,7 +154,7 @@ export class Leader {
     if (progress === undefined) return;
     progress.isActive = true;
     if (reply.accepted) {
-      // An acceptance beyond the end of the leader's log is wrong, and must not cause a commit.
+      // No correct follower acknowledges entries that the leader does not have. Ignore such a reply.
       if (reply.index > this.#options.log.lastIndex) return;
       if (progress.accepted(reply.index)) this.maybeCommit();
     } else {
@@ -176,7 +170,7 @@ export class Leader {
     this.#confirmReads();
   }
 
-  /** Finds messages that seem to be lost, so that `flush` repeats them. Gives up a transfer that takes too long. */
+  /** Advances each follower's retry timer, and cancels a leadership transfer that has timed out. */
   tick(): void {
     const { probeTicks, stuckTicks } = this.#options;
     for (const progress of this.#progress.values()) progress.tick(probeTicks, stuckTicks);
@@ -214,8 +208,8 @@ export class Leader {
   }
 
   /**
-   * Resets what this leader knows about the log of a follower. Called when the process of that node has ended, because
-   * its next process may have fewer entries on its disk.
+   * Resets what this leader knows about the log of a follower. Called when the follower's process has exited, because it
+   * may restart with fewer entries on its disk.
    */
   forget(id: NodeId): void {
     if (this.#progress.has(id))
@@ -240,7 +234,7 @@ export class Leader {
     }
     if (progress.state === "probe") {
       if (progress.isPaused) return;
-      // The first probe carries entries. If the follower has the entry before them, this saves a round trip.
+      // Attach entries to a probe unless it is a retry. If the follower accepts the probe, this saves a round trip.
       this.#send(to, progress.next, !progress.isRetry && progress.next <= log.lastIndex);
       progress.isPaused = true;
       return;

@@ -10,7 +10,7 @@ import {
   termMax,
 } from "./types.ts";
 
-/** What the check needs to know about this node. */
+/** The state of the receiving node, against which `problemOf` validates an incoming message. */
 export interface Receiver {
   readonly term: Term;
   readonly isLeader: boolean;
@@ -34,17 +34,16 @@ const twoHistories =
   'save the better history with "kvraft snapshot save FILE --data-dir FOLDER", and restore it into empty folders';
 
 /**
- * A message may raise this node's term by at most this number, so that one false message cannot use up all terms. No
+ * A message may raise this node's term by at most this number, so that one forged message cannot use up all terms. No
  * correct message needs a larger step: with an election every 300 ms, the term grows by this number in 58 days.
  */
 const termStepMax = 2 ** 24;
 
 /**
- * Returns what is wrong with a message, or undefined if a correct member can have sent it.
+ * Validates an incoming Raft message. Returns an error text, or undefined if a correct member could have sent it.
  *
- * Any process can connect, claim to be a member, and send any message. Some false messages would break an assertion of
- * the core (the code in this folder), and a failed assertion ends the process. This function finds them before they
- * change anything. It cannot find out who has sent a message.
+ * Any process can connect and claim to be a member. Without this check, a forged message could fail an assertion and crash
+ * the server. The check does not authenticate the sender.
  */
 export function problemOf(message: Message, receiver: Receiver): string | undefined {
   const { term } = message;
@@ -63,8 +62,8 @@ export function problemOf(message: Message, receiver: Receiver): string | undefi
 }
 
 /**
- * Returns what is wrong if these entries would replace entries that must stay in this log. Otherwise returns undefined.
- * Two kinds of entries must stay:
+ * Returns an error text if these entries would replace entries that must stay in this log. Otherwise returns undefined. Two
+ * kinds of entries must stay:
  *
  * - committed entries (paper 5.4.3)
  * - entries that this node has accepted in this term, because the leader of a term only appends (paper 5.3)
@@ -84,10 +83,10 @@ function problemOfEntries({ entries, term }: AppendEntries, receiver: Receiver):
 }
 
 /**
- * Returns what is wrong if this log ends before the commit index of a heartbeat. Otherwise returns undefined.
+ * Returns an error text if this log ends before the commit index of a heartbeat. Otherwise returns undefined.
  *
- * A leader sends in its heartbeats only an index that this node has acknowledged. So if this log ends before that
- * index, either the sender is not the leader, or the disk of this node has lost synced entries.
+ * A leader sends in its heartbeats only an index that this node has acknowledged. So if this log ends before that index,
+ * either the sender is not the leader, or the disk of this node has lost synced entries.
  */
 function problemOfCommit(commit: Index, log: RaftLog): string | undefined {
   if (commit <= log.lastIndex) return undefined;

@@ -13,7 +13,7 @@ export class Outbox {
     this.#held.push({ writeId, message });
   }
 
-  /** Drops all messages of this kind that wait for a write. The caller does this when their content is no longer true. */
+  /** Discards the messages of this kind that are still waiting for a log write to become durable. */
   forgetHeld(kind: Message["kind"]): void {
     this.#held = this.#held.filter(({ message }) => message.kind !== kind);
   }
@@ -24,7 +24,7 @@ export class Outbox {
     return taken;
   }
 
-  /** Returns the messages that waited for this write or an earlier one, in the order in which they were held. */
+  /** Call when log write `writeId` is durable. Removes and returns the messages held for it or earlier writes, in order. */
   release(writeId: number): readonly Message[] {
     const released = this.#held.filter((held) => held.writeId <= writeId).map((held) => held.message);
     if (released.length > 0) this.#held = this.#held.filter((held) => held.writeId > writeId);

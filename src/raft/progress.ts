@@ -16,10 +16,7 @@ export class Progress {
   match: Index = 0;
   next: Index;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /**
-   * Whether the leader must wait before it sends the next probe or snapshot offer. It waits for an answer or for the
-   * next retry.
-   */
+  /** True while the leader sends this follower no probe or snapshot offer. A reply or the retry timer clears it. */
   isPaused = false;
   /**
    * Whether the next probe is a retry. A retry carries no entries, because the entries of the first probe may still
@@ -48,7 +45,7 @@ export class Progress {
     this.next = next;
   }
 
-  /** Creates the progress of a follower whose process has ended. `isHeard` is false until the follower answers again. */
+  /** Creates the progress of a follower whose process has exited. It is treated as inactive until it replies again. */
   static ofSilentFollower(next: Index): Progress {
     const progress = new Progress(next);
     progress.isActive = false;
@@ -56,7 +53,7 @@ export class Progress {
     return progress;
   }
 
-  /** Whether the follower has answered since the last quorum check, or between the last two checks. */
+  /** Whether the follower has replied recently: in the current or the previous interval of `Leader.checkQuorum`. */
   get isHeard(): boolean {
     return this.isActive || this.wasActive;
   }
@@ -77,8 +74,8 @@ export class Progress {
   }
 
   /**
-   * Notes that the logs agree up to `index`. Returns false if the leader already knew this. That happens when a reply
-   * arrives late or twice.
+   * Records that the follower has acknowledged the log up to `index`. Returns false for a late or duplicate reply that does
+   * not advance `match`.
    */
   accepted(index: Index): boolean {
     let freed = 0;
@@ -98,9 +95,9 @@ export class Progress {
   }
 
   /**
-   * Notes that the follower refused entries, because its log lacks the entry before them. `index` is the index of that
-   * missing entry. At `agreement` and below, the two logs may still agree. Returns false if the refusal came too late
-   * and changes nothing.
+   * Handles a rejected AppendEntries: moves `next` back and probes from there. `index` is the rejected request's
+   * `prev.index`. `agreement` is the highest index at which the two logs may still match. Returns false, and changes
+   * nothing, if the rejection is stale.
    */
   refused(index: Index, agreement: Index): boolean {
     if (index <= this.match || this.state === "snapshot") return false;
@@ -111,11 +108,9 @@ export class Progress {
   }
 
   /**
-   * Notes that the follower cannot be reached. The leader sends it no entries and no offers of a snapshot until the
-   * next retry (see `tick`).
+   * Pauses entries and snapshot offers to an unreachable follower until the next retry (see `tick`).
    *
-   * The host (the program around the Raft core) may call this again after every failed connection. A repeated call does
-   * not delay the retry, and does not restart the search for the last common entry.
+   * May be called after every failed connection attempt: a repeated call neither delays the retry nor resets `next`.
    */
   becomeUnreachable(): void {
     if (this.state === "replicate") this.#become("probe");
@@ -123,18 +118,16 @@ export class Progress {
     this.isRetry = true;
   }
 
-  /**
-   * Notes that the leader's log now begins at `firstIndex` and no longer holds the entry that the follower needs next.
-   */
+  /** Switches to offering a snapshot, because the follower needs entries before the leader's `firstIndex`. */
   becomeSnapshot(firstIndex: Index): void {
     if (this.state !== "snapshot") this.#become("snapshot");
     this.next = firstIndex;
   }
 
   /**
-   * Counts one tick if the leader waits for an answer of this follower. After `probeTicks` ticks the leader may repeat
-   * its probe or its offer of a snapshot. In the state `replicate` it waits `stuckTicks` ticks for a new
-   * acknowledgement. Then it assumes that the unacknowledged entries were lost, and goes back to the state `probe`.
+   * Advances the retry timer while the leader waits for this follower's reply. A probe or snapshot offer is retried after
+   * `probeTicks`. In the state `replicate`, unacknowledged entries are assumed lost after `stuckTicks` without progress,
+   * and the state goes back to `probe`.
    */
   tick(probeTicks: number, stuckTicks: number): void {
     const isAhead = this.state === "replicate";

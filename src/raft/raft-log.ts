@@ -11,10 +11,10 @@ import type { Entry, EntryId, Index, LogView, Term } from "./types.ts";
  */
 export class RaftLog {
   readonly #disk: LogView;
-  /** The entries in memory, from index `#offset` on. They replace all entries on disk from this index on. */
+  /** The newest entries, kept in memory, from index `#offset` on. Reads ignore what the disk has from that index on. */
   #front: Entry[] = [];
   #offset: Index;
-  /** The index of the first entry that no write contains yet. */
+  /** The index of the first entry that has not been handed to a disk write yet. */
   #unwritten: Index;
   #durable: Index;
   #commit: Index;
@@ -24,7 +24,7 @@ export class RaftLog {
    * log begins after this entry, and all entries on disk are ignored.
    */
   #start: EntryId | undefined;
-  /** Whether the write in flight contains `#start`. */
+  /** True while the disk write that resets the log to begin after a snapshot (`#start`) is in flight. */
   #isStarting = false;
 
   /**
@@ -146,12 +146,11 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last entry of this log that another log may also contain. The other log contains the entry `id`.
+   * Returns the last entry at or before `id.index` whose term is at most `id.term`. Given another log that contains the
+   * entry `id`, this is the last place up to `id.index` where the two logs can match, because terms never decrease.
    *
-   * The terms in a log never decrease. So up to `id.index` the other log has no term above `id.term`, and this method
-   * skips entries with such a term. Example: this log has the terms 1 1 3 3, and the other log has term 2 at index 4.
-   * Then the result is the entry with index 2. So a leader and a follower need one message for each term that differs,
-   * not one for each entry.
+   * Example: if this log has the terms 1 1 3 3 and `id` is index 4, term 2, the result is index 2. Skipping whole terms
+   * lets a leader find a follower's match point in one round trip per term, not one per entry.
    */
   lastAgreement(id: EntryId): EntryId {
     let index = Math.min(id.index, this.lastIndex);
@@ -161,9 +160,9 @@ export class RaftLog {
   }
 
   /**
-   * Notes that the state machine was durably replaced with a snapshot. `snapshot` is the last entry that the
-   * snapshot contains. If the log has this entry, the log stays as it is. Otherwise the log becomes empty and begins
-   * after this entry. Returns whether the log was kept.
+   * Call after a snapshot has durably replaced the state machine. `snapshot` is the last entry that the snapshot contains.
+   * If the log has this entry, the log stays as it is. Otherwise the log becomes empty and begins after this entry. Returns
+   * whether the log was kept.
    */
   installSnapshot(snapshot: EntryId): boolean {
     assert(snapshot.index > this.#applied, "a snapshot never takes a state back");
@@ -185,8 +184,8 @@ export class RaftLog {
   }
 
   /**
-   * After a snapshot has replaced the log, returns the last entry of the snapshot once. The caller must put it into the
-   * next write. Otherwise returns undefined.
+   * If a snapshot has replaced the log and no disk write has recorded that yet, returns the snapshot's last entry. The
+   * caller must pass it as `start` of the next write. Otherwise returns undefined.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;
@@ -194,7 +193,7 @@ export class RaftLog {
     return this.#start;
   }
 
-  /** Returns the entries that no write contains yet. The caller must put them into the next write. */
+  /** Returns the entries that still need to be written to disk, each only once. The caller must write them next. */
   takeUnwritten(): Entry[] {
     const taken = this.#front.slice(this.#unwritten - this.#offset);
     this.#unwritten = this.lastIndex + 1;
@@ -202,8 +201,8 @@ export class RaftLog {
   }
 
   /**
-   * Notes that a write of these entries is durable. An entry may have been replaced during the write. The new entry has
-   * the same index and another term, and does not count as durable.
+   * Call when `entries` have been synced to disk. Advances `durable`, but stops at the first entry that a new leader
+   * replaced while the write was in flight.
    */
   wrote(entries: readonly Entry[]): void {
     if (this.#isStarting) this.#start = undefined;
@@ -213,9 +212,8 @@ export class RaftLog {
       if (entry.index !== this.#durable + 1 || !this.has(entry)) break;
       this.#durable = entry.index;
     }
-    // Entries that the next write will contain stay in memory, even if the disk already has equal ones. After those,
-    // the disk may still have entries that were replaced. The entries in memory hide them until the next write removes
-    // them.
+    // Free the durable entries in memory, except those queued for the next write. The disk may still end with truncated
+    // entries, and the queued ones must mask them until that write removes them.
     const kept = Math.min(this.#durable + 1, this.#unwritten);
     if (kept > this.#offset) {
       this.#front.splice(0, kept - this.#offset);

@@ -17,7 +17,7 @@ import type {
  */
 export interface RaftOptions {
   readonly id: NodeId;
-  /** The configuration in force after the entry `applied`. Later configurations in the log replace it. */
+  /** The cluster's membership as of the log index `applied`. Config entries later in the log override it. */
   readonly configuration: Configuration;
   /** Decodes the data of a config entry. Throws a KvraftError if the data is not valid. */
   readonly decodeConfiguration: (data: Bytes) => Configuration;
@@ -35,11 +35,11 @@ export interface RaftOptions {
   readonly appendBytesMax: number;
   readonly windowBytesMax: number;
   /**
-   * The limit for the data of the entries that the leader has created in its term and not applied yet, in bytes. Above
-   * this limit, the leader refuses new commands as busy.
+   * Backpressure: the leader refuses new commands as busy while the entries that it has appended in its term, but not yet
+   * applied, hold more than this many bytes of data.
    */
   readonly uncommittedBytesMax: number;
-  /** Called with one line at each change of role. */
+  /** Receives a line of text for the debug log whenever this node's role changes. */
   readonly trace?: (line: string) => void;
 }
 

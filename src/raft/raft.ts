@@ -36,10 +36,10 @@ import {
 import { WriteSlot } from "./write-slot.ts";
 
 /**
- * The consensus core: one member of a Raft cluster. Sources: "In Search of an Understandable Consensus Algorithm" by
- * Ongaro and Ousterhout (the paper), and Ongaro's thesis. The core has no clock, disk, socket or random source of its
- * own, so the same calls always give the same results. The program around the core, the host, stores and sends what the
- * core returns: see "The contract with the host" in DESIGN.md.
+ * The Raft algorithm for one node. It does no I/O and has no clock, so the same calls always give the same results. The
+ * caller (the "host") feeds it ticks and messages, and stores and sends its output: see DESIGN.md.
+ *
+ * Comments cite "In Search of an Understandable Consensus Algorithm" as "paper", and Ongaro's dissertation as "thesis".
  */
 export class Raft {
   readonly #options: RaftOptions;
@@ -76,7 +76,7 @@ export class Raft {
     this.#log = new RaftLog(options.log, options.hardState.commit, options.applied);
     this.#stalls = new Stalls(options, this.#log, this.#write);
     this.#follower = new Follower(this.#log, (entries) => this.#adoptConfigurations(entries));
-    // After a crash, the log may begin after a snapshot with a higher term than the stored one. Then adopt that term.
+    // A crash while a snapshot was installed can leave the stored term below the snapshot's term. Catch up with it.
     if (this.#log.isEmpty) this.#reachTerm(this.#log.last.term);
     assert(this.#log.last.term <= this.#term, "the log holds no entry of a later term");
     for (const index of options.log.configurations)
@@ -86,7 +86,7 @@ export class Raft {
 
   // ---- input ----
 
-  /** Advances time by one tick. First call `step` with all waiting messages, or this node may campaign for no reason. */
+  /** Advances time by one tick. Pass all received messages to `step` first, or an election may start needlessly. */
   tick(): void {
     this.#write.tick();
     this.#timer.elapsed++;
@@ -95,23 +95,23 @@ export class Raft {
   }
 
   /**
-   * Notes whether the store, which applies committed entries, hangs. `isHeldUp` means: entries wait, but the store has
-   * done nothing since the last tick. Call this before each tick.
+   * Call before each tick. `isHeldUp` is true if committed entries wait to be applied and the store has made no progress
+   * since the last tick. A leader whose store stays stalled gives up the leadership.
    */
   reportStore(isHeldUp: boolean): void {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /** Notes that the process stood still for about `ticks` ticks. After `electionTicksMin` ticks a leader steps down. */
+  /** Call after the process was paused for `ticks` ticks. A leader steps down if that is `electionTicksMin` or more. */
   overslept(ticks: number): void {
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin)
       this.#becomeFollower(this.#term, undefined, `stood still for ${ticks} ticks`);
   }
 
   /**
-   * Handles a message from another node. Returns what is wrong with the message, or undefined. A wrong message changes
-   * nothing. Nodes outside of the configuration get answers too, because the entry that adds a new member may not have
-   * arrived here yet (thesis 4.1). Such nodes count in no quorum.
+   * Handles a message from another node. For an invalid message it returns an error text and changes nothing. Senders
+   * outside the configuration get replies too, because the entry that adds them may not have arrived here yet (thesis 4.1).
+   * They are never part of a quorum.
    */
   step(message: Message): string | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
@@ -159,7 +159,7 @@ export class Raft {
   }
 
   /**
-   * Notes that the process of node `id` has certainly ended. If it was the leader, this node campaigns within a few
+   * Call when the process of node `id` is known to have exited. If it was the leader, this node campaigns within a few
    * ticks instead of waiting for an election timeout.
    */
   reportGone(id: NodeId): void {
@@ -169,7 +169,7 @@ export class Raft {
   }
 
   /**
-   * Notes that a snapshot has durably replaced the state machine. `snapshot` is the last entry that it contains, and
+   * Call after a snapshot has durably replaced the state machine. `snapshot` is the last entry that it contains, and
    * `configuration` was in force after that entry. If the log does not have this entry, the whole log is dropped. The
    * snapshot may have a later term than this node. A leader steps down, because it lacks committed entries.
    */
@@ -180,26 +180,29 @@ export class Raft {
       this.#becomeFollower(this.#term, undefined, "other nodes have committed without it");
     const goesOn = this.#log.installSnapshot(snapshot);
     this.#configurations.installSnapshot(snapshot.index, configuration, goesOn);
-    // The acceptances that wait for a write are about the old log, which no longer exists.
+    // If the snapshot replaced the log, discard unsent AppendEntries replies: they acknowledge the old log.
     if (!goesOn) this.#outbox.forgetHeld("append-entries-reply");
     if (this.#leader === undefined) return;
     const answer = acceptance(snapshot.index, this.#term);
     this.#reply({ ...this.#to(this.#leader), kind: "append-entries-reply", ...answer });
   }
 
-  /** Starts a linearizable read; `takeReads` returns its `context` later. Refused until this term has a committed entry. */
+  /**
+   * Starts a linearizable read. `context` is the caller's id for it, which `takeReads` returns once the read is confirmed.
+   * Fails unless this node is the leader and has committed an entry in its term.
+   */
   readIndex(context: number): { readonly ok: boolean } {
     if (this.#leadership === undefined || !this.#leadership.hasCommittedInTerm) return { ok: false };
     this.#leadership.readIndex(context);
     return { ok: true };
   }
 
-  /** Forgets what node `id` has acknowledged. Call this when its process has ended: its disk may have lost entries. */
+  /** Resets the match index of node `id`. Call when its process has exited: it may restart with fewer entries. */
   forget(id: NodeId): void {
     this.#leadership?.forget(id);
   }
 
-  /** Notes that messages to this peer are being lost. The leader then sends it no entries until the next retry. */
+  /** Call when a message to node `id` cannot be sent. The leader then sends it no entries until the next retry. */
   reportUnreachable(id: NodeId): void {
     this.#leadership?.reportUnreachable(id);
   }
@@ -212,7 +215,7 @@ export class Raft {
     return this.#outbox.takeReady();
   }
 
-  /** Returns the next write, or undefined if there is nothing to write or a write is in flight. */
+  /** Returns what to write to the log on disk next. Undefined if nothing has changed or a write is still in flight. */
   takeWrite(): Write | undefined {
     if (this.#write.current !== undefined) return undefined;
     if (!this.#hardStateChanged && !this.#log.hasUnwritten) return undefined;
@@ -222,7 +225,7 @@ export class Raft {
     return this.#write.begin({ hardState, start, entries: this.#log.takeUnwritten() });
   }
 
-  /** Notes that the write is durable. Messages that waited for it are sent, unless the term has changed since. */
+  /** Call when log write `id` is durable. Releases the messages held for it, and drops those of an older term. */
   wrote(id: number): void {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
@@ -240,13 +243,13 @@ export class Raft {
   /** Returns the next entries to apply: at most `bytesMax` bytes of data, but at least one entry if there is one. */
   takeCommitted(bytesMax: number): readonly Entry[] {
     const entries = this.#log.takeCommitted(bytesMax);
-    // `#uncommittedBytes` counts only entries of this term.
+    // Entries of earlier terms were never added to `#uncommittedBytes`, so they are not subtracted.
     if (this.#leadership !== undefined)
       for (const entry of entries) if (entry.term === this.#term) this.#uncommittedBytes -= entry.data.length;
     return entries;
   }
 
-  /** Returns the leader if it has offered a snapshot since the last call. This node then needs a snapshot. */
+  /** If this node needs a snapshot and the leader has offered one since the last call, returns the leader's id. */
   takeSnapshotOffer(): NodeId | undefined {
     const offer = this.#snapshotOffer;
     this.#snapshotOffer = undefined;
@@ -344,7 +347,7 @@ export class Raft {
     this.#hardStateChanged = true;
   }
 
-  /** Asks which nodes would vote for this node, without a change of the term (thesis 9.6). */
+  /** Starts a pre-vote: asks the voters whether they would elect this node, without raising the term (thesis 9.6). */
   #preCampaign(): void {
     const { id } = this.#options;
     const mayLead = this.#configurations.mayLead(id) && this.#term < termMax && this.#stalls.mayLead;
@@ -360,7 +363,7 @@ export class Raft {
     this.#countVote(this.#options.id, true, true);
   }
 
-  /** Starts a campaign. The requests are sent, and its own vote counts, when this vote is durable (thesis 3.8). */
+  /** Starts an election. Its vote requests and this node's own vote wait until the new term is on disk (thesis 3.8). */
   #campaign(why: string, isTransfer: boolean): void {
     this.#trace("candidate", this.#term + 1, why);
     this.#role = "candidate";
@@ -409,7 +412,7 @@ export class Raft {
   /** Handles a message of a later term. Returns whether the caller must still process the message. */
   #adoptTerm(message: Message): boolean {
     if (message.kind === "request-vote") {
-      // A node that hears a leader ignores every campaign that the leader did not ask for (thesis 4.2.3).
+      // While the leader is known to be alive, ignore vote requests, except for a leadership transfer (thesis 4.2.3).
       if (this.#hearsLeader() && !message.isTransfer) return false;
       if (message.preVote) {
         this.#answerPreVote(message);
@@ -485,7 +488,7 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // The sender hears no leader now, and its log is older. So it would vote for this node, and this node asks it again.
+    // The sender has lost the leader too and has an older log, so it would now grant this node a pre-vote. Ask again.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 
@@ -502,7 +505,7 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // A granted pre-vote for the current campaign has a later term, and #adoptTerm counts it. So this reply is old.
+    // Ignore a pre-vote granted in an old campaign. A current one carries a later term and is handled by `#adoptTerm`.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -554,7 +557,7 @@ export class Raft {
     this.#campaign("the leader hands over", true);
   }
 
-  /** Drops the configurations of replaced log entries, and adopts those of the new entries. */
+  /** Updates the membership after `entries` were appended: rolls back overwritten config entries, applies new ones. */
   #adoptConfigurations(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.#configurations.truncate(entries[0]!.index);
@@ -563,7 +566,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Notes committed configurations. A leader steps down when its own removal is committed (paper 6). */
+  /** Checks for a newly committed configuration. A leader that is no longer a voter in it steps down (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);
@@ -578,10 +581,7 @@ export class Raft {
     return { from: this.#options.id, to, term: this.#term };
   }
 
-  /**
-   * Sends a message that depends on the state of this node, for example a vote, as soon as this state is on disk
-   * (thesis 3.8). All such messages must go through this method.
-   */
+  /** Sends `message` once the current term, vote and log are on disk. Required for votes and acceptances (thesis 3.8). */
   #reply(message: Message): void {
     const { current, nextId } = this.#write;
     if (this.#hardStateChanged || this.#log.hasUnwritten) this.#outbox.hold(nextId, message);

@@ -15,7 +15,7 @@ export class ReadRounds {
   #counter = 0;
   #confirmed: ReadState[] = [];
 
-  /** The number of the latest round. Every heartbeat carries it. */
+  /** The number of the latest round of heartbeats that confirms reads. Heartbeats carry it, and replies echo it. */
   get context(): number {
     return this.#counter;
   }
@@ -32,7 +32,7 @@ export class ReadRounds {
     this.#waiting.push(context);
   }
 
-  /** Starts a round for all waiting reads. Each of them must see everything up to the index `commit`. */
+  /** Moves all waiting reads into a new heartbeat round. `commit` becomes their read index. */
   begin(commit: Index): void {
     assert(this.#round === undefined, "one read round at a time");
     this.#counter++;
@@ -40,7 +40,7 @@ export class ReadRounds {
     this.#waiting = [];
   }
 
-  /** Notes that a quorum has answered the current round, and confirms the reads of this round. */
+  /** Call when a quorum has replied to the current round's heartbeats. `take` then returns the round's reads. */
   confirm(): void {
     assert(this.#round !== undefined, "a round is confirmed while it is under way");
     for (const context of this.#round.contexts) this.#confirmed.push({ context, index: this.#round.index });

@@ -9,15 +9,14 @@ export interface StallOptions {
 }
 
 /**
- * A leader transfers its leadership when its store hangs for this many election timeouts (`electionTicksMax`). One slow
- * sync of the disk takes less time.
+ * A leader transfers its leadership when its store makes no progress for this many election timeouts (`electionTicksMax`).
+ * The value is meant to be high enough that a single slow disk sync causes no transfer.
  */
 const storeStallElections = 2;
 
 /**
- * Decides whether a slow disk prevents this node from leading. Either the write of the log hangs, or the store (the
- * database that applies committed entries) does nothing. Such a leader blocks the whole cluster, which could continue
- * under another leader.
+ * Detects a stalled disk: a log write that does not finish, or a store that stops applying committed entries. A stalled
+ * node should not lead, because it would block a cluster that could continue under another leader.
  */
 export class Stalls {
   readonly #options: StallOptions;
@@ -32,14 +31,14 @@ export class Stalls {
   }
 
   /**
-   * Notes whether the store hangs. Must be called before each tick. `isHeldUp` means: committed entries wait for the
-   * store, and the store has done nothing since the last tick.
+   * Tracks how long the store has been stalled. Call before each tick. `isHeldUp` is true if committed entries wait to be
+   * applied and the store has made no progress since the last tick.
    */
   reportStore(isHeldUp: boolean): void {
     this.#storeTicks = isHeldUp ? this.#storeTicks + 1 : 0;
   }
 
-  /** Whether this node could serve as a leader: it can store its vote and apply committed entries. */
+  /** False if a log write or the store has been stalled for an election timeout. This node must not campaign then. */
   get mayLead(): boolean {
     const { electionTicksMin } = this.#options;
     return !this.#write.hangsFor(electionTicksMin) && this.#storeTicks < electionTicksMin;
@@ -48,10 +47,10 @@ export class Stalls {
   /**
    * Returns the reason why this leader must step down, or undefined if it may go on. There are two cases:
    *
-   * - The write of the log hangs. The leader steps down after `diskStallTicks`, or earlier if its disk lacks entries
-   *   that a quorum has committed.
+   * - The write of the log hangs. The leader steps down after `diskStallTicks`, or earlier if its disk lacks entries that a
+   *   quorum has committed.
    * - The store hangs. The leader first tries to transfer the leadership, and steps down if no other node takes over in
-   *   time. The only voter stays the leader, because no other node could serve.
+   *   time. In a cluster with a single voter, it stays the leader.
    */
   reasonToStepDown(leadership: Leader, voterCount: number): string | undefined {
     const { diskStallTicks, electionTicksMin, electionTicksMax } = this.#options;

@@ -42,8 +42,8 @@ export interface Entry extends EntryId {
 
 /**
  * The state that must survive a restart (paper figure 2, persistent state). With `commit`, a restarted node can apply
- * committed entries before it hears a leader. `commit` may be out of date, because a new commit index alone causes no
- * write.
+ * committed entries before a leader contacts it. The stored `commit` may lag behind, because a new commit index alone
+ * causes no write.
  */
 export interface HardState {
   readonly term: Term;
@@ -75,17 +75,17 @@ export interface RequestVote extends Envelope {
   readonly kind: "request-vote";
   readonly preVote: boolean;
   /**
-   * Whether the leader itself asked for this campaign (thesis 3.10). A voter that hears a leader refuses all other
-   * campaigns, but not this one.
+   * True if a leadership transfer caused this election (thesis 3.10). Voters then consider the request even while they are
+   * in contact with a leader.
    */
   readonly isTransfer: boolean;
   readonly last: EntryId;
 }
 
 /**
- * `term` is the term of the request if the vote is granted, otherwise the voter's own term. `timeMs` is the wall clock
- * of the voter, in ms since 1970. The core ignores it. The host (the program around the Raft core) sets it, and uses it
- * to correct the wall time of the cluster.
+ * The answer to RequestVote. `term` is the request's term if the vote is granted, otherwise the voter's own.
+ *
+ * `timeMs` is the voter's wall clock, in ms since 1970. Raft ignores it; replica/cluster-time.ts sets and reads it.
  */
 export interface RequestVoteReply extends Envelope {
   readonly kind: "request-vote-reply";
@@ -132,11 +132,11 @@ export interface Heartbeat extends Envelope {
    * committed an entry in its own term. If the follower's log ends before this index, its disk has lost entries.
    */
   readonly commit: Index;
-  /** The number of the newest read round, unique within the term. Answers of a quorum confirm the reads of this round. */
+  /** A sequence number that the reply echoes. Once a quorum has echoed it, the reads that waited for it are confirmed. */
   readonly context: number;
   /**
-   * Lease time: a clock of the cluster that runs only while a leader works. The program around the Raft core (the host) sets
-   * and reads this field. The core ignores it.
+   * The current reading, in ms, of the cluster's lease clock, which runs only while there is a working leader. Raft ignores
+   * it; replica/cluster-time.ts sets and reads it.
    */
   timeMs?: number;
   /**
@@ -149,9 +149,12 @@ export interface Heartbeat extends Envelope {
 export interface HeartbeatReply extends Envelope {
   readonly kind: "heartbeat-reply";
   readonly context: number;
-  /** The follower's wall clock, in ms since 1970. The host sets it, and uses it to correct the wall time of the cluster. */
+  /** The follower's wall clock, in ms since 1970. Raft ignores it; replica/cluster-time.ts sets and reads it. */
   timeMs?: number;
-  /** The oldest revision of the database that clients of the follower are reading. Only the host uses it, too. */
+  /**
+   * The oldest database revision that the follower's clients are reading. It holds back history compaction on the leader.
+   * Raft ignores it.
+   */
   revisionInUse?: number;
 }
 
@@ -188,11 +191,11 @@ export function isFromLeader({ kind }: Message): boolean {
 }
 
 /**
- * One write to the log. The host (the program around the Raft core) calls `wrote(id)` when the write is durable. Until
- * then the core holds back all messages that depend on the write (thesis 3.8).
+ * A change that the caller of `Raft.takeWrite` must write to the log on disk. Messages that depend on it are held until the
+ * caller reports it as durable with `Raft.wrote(id)` (thesis 3.8).
  *
- * The entries replace all entries of the log from the index of the first one on, and leave no gap. If `start` is set,
- * the log first drops all its entries, and begins anew after the entry `start`.
+ * `entries` replace the log from the first entry's index on, and leave no gap. If `start` is set, the log is first emptied
+ * and restarts after the entry `start`.
  */
 export interface Write {
   /** Writes are numbered 1, 2, 3 and so on. */
@@ -203,8 +206,8 @@ export interface Write {
 }
 
 /**
- * A confirmed read. The host (the program around the Raft core) may answer the read as soon as the state machine has applied
- * all entries up to `index`. `context` is the number that the host gave to `readIndex`.
+ * A linearizable read that a quorum has confirmed. It may be answered once the state machine has applied all entries up to
+ * `index`. `context` is the id that was passed to `Raft.readIndex`.
  */
 export interface ReadState {
   readonly context: number;
@@ -233,10 +236,7 @@ export interface LogView {
   readonly configurations: readonly Index[];
 }
 
-/**
- * A source of random numbers. The program around the Raft core supplies it. `int` returns a whole number from min to max,
- * both included.
- */
+/** The source of random election timeouts. `int` returns an integer from `min` to `max`, inclusive. */
 export interface Chance {
   int(min: number, max: number): number;
 }

@@ -1,7 +1,7 @@
 import { assert } from "../lib/assert.ts";
 import type { Write } from "./types.ts";
 
-/** Holds the write to the log that is in progress, and counts its ticks. There is at most one such write. */
+/** Tracks the single log write that may be in flight, and how many ticks it has taken so far. */
 export class WriteSlot {
   #current: Write | undefined;
   #ticks = 0;
@@ -11,7 +11,7 @@ export class WriteSlot {
     return this.#current;
   }
 
-  /** The id of the next write. */
+  /** The id that `begin` will give to the next log write. */
   get nextId(): number {
     return this.#count + 1;
   }
