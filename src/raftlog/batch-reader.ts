@@ -14,9 +14,8 @@ import {
 import { formatError } from "./segment.ts";
 
 /**
- * Reads the batches of a segment one after the other, in chunks. A segment is a file of the log, and a batch is the
- * result of one write to the log. The reader holds at most one chunk or one batch in memory, whichever is larger. It
- * uses the length in a header only if the checksum of the header is right, and never reads beyond the end of the file.
+ * Iterates over the batches (checksummed writes) in one log file. Buffers `chunkBytes` or one batch, whichever is larger.
+ * Safe on damaged files: it trusts a length only after the header's checksum matched, and never reads past `limit`.
  */
 export class BatchReader {
   /**
@@ -24,7 +23,7 @@ export class BatchReader {
    * after it is damaged.
    */
   header: BatchHeader | undefined;
-  /** The payload of the batch that `next` found. The reader does not change this memory later. */
+  /** The payload of the current batch. It stays valid after later calls of `next`. */
   payload: Bytes = emptyBytes;
   /** The offset of the batch that `next` found. After `next` returned false, the offset where it found no valid batch. */
   offset: number;
@@ -82,7 +81,7 @@ export class BatchReader {
     return true;
   }
 
-  /** Loads `length` bytes from `offset` on, or fewer at the end of the file. Returns their position in the chunk. */
+  /** Buffers `length` bytes from file position `offset`, or fewer at the end. Returns where they start in `#chunk`. */
   #load(offset: number, length: number): number {
     const wanted = Math.min(length, this.#limit - offset);
     const at = offset - this.#chunkOffset;
@@ -120,7 +119,7 @@ export function findBatch(
   seed: number,
   numberMin: number,
 ): { offset: number; number: number } | undefined {
-  // Two chunks overlap by the size of a header minus one byte, so that each header lies completely in one chunk.
+  // Consecutive reads overlap by one byte less than a header, so that a header on their boundary is not missed.
   for (let offset = from; offset < limit; offset += scanBytes - batchHeaderBytes + 1) {
     const bytes = file.read(offset, Math.min(scanBytes, limit - offset));
     for (let at = findMagic(bytes, 0); at >= 0; at = findMagic(bytes, at + 1)) {

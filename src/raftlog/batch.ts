@@ -53,10 +53,7 @@ export interface BatchHeader {
   readonly headerCrc: number;
 }
 
-/**
- * Returns the start value of all checksums in the log of this owner. So a batch of another node's log is not valid in
- * this log.
- */
+/** Derives the CRC seed from the cluster id and node id, so that a batch from another node's log fails its checksum. */
 export function batchSeed(owner: LogOwner): number {
   const writer = new ByteWriter(16);
   writer.id(owner.clusterId);
@@ -120,7 +117,7 @@ export function readBatchHeader(bytes: Bytes, at: number, seed: number): BatchHe
   };
 }
 
-/** Returns the first offset at or after `from` where the magic of a header stands, or -1. */
+/** Returns the first offset at or after `from` that holds the magic number of a batch header, or -1. */
 export function findMagic(bytes: Bytes, from: number): number {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(magic, from);
 }

@@ -1,6 +1,6 @@
 /**
- * Examines a complete log and changes nothing (`kvraft doctor`). A node that starts judges its log with the same code
- * (recovery.ts), so both always agree. The node stops at the first damage, but this check continues behind it.
+ * The read-only check of a Raft log for `kvraft doctor`. It shares recovery.ts with server startup, so both agree on what
+ * is damage. Startup stops at the first damage; this check continues past it.
  */
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -32,7 +32,7 @@ export interface LogSummary {
   /** The number of the last complete batch. A batch is the result of one write to the log. */
   readonly lastBatch: number;
   readonly segments: number;
-  /** The size of all segments (the files of the log), including the zeros that were written in advance for later writes. */
+  /** The total size of the log's files, including preallocated space. */
   readonly bytes: number;
 }
 
@@ -45,7 +45,7 @@ export interface LogCheck {
    * was replaced by a later file.
    */
   readonly leftovers: readonly string[];
-  /** Files that do not belong to kvraft. */
+  /** The paths of files in the log's folder that are not log files. */
   readonly strangers: readonly string[];
   /** The readable part of the log. Undefined when no file of the log can be read. */
   readonly log: LogSummary | undefined;
@@ -55,7 +55,7 @@ export interface LogCheck {
   termOf(index: Index): Term | undefined;
 }
 
-/** Returns the owner of the log in a folder, or undefined when no file of the log has a readable header. */
+/** Returns the cluster id and node id of the log in `folder`, or undefined when no file of the log has a readable header. */
 export function ownerOfLog(disk: Disk, folder: string): LogOwner | undefined {
   for (const name of disk.list(folder)) {
     if (!name.endsWith(".log")) continue;
@@ -102,7 +102,7 @@ class Check {
   readonly #strangers: string[] = [];
   #chain: readonly StoredSegment[] = [];
   readonly #withoutHeader: SegmentWithoutHeader[] = [];
-  /** For each undamaged part of the log, the terms and segments (files) of its entries. The oldest part is first. */
+  /** One `LogMap` for each undamaged stretch of the log, oldest first. */
   readonly #maps: LogMap[] = [];
   #hardState: HardState = { term: 0, vote: undefined, commit: 0 };
   #torn: TornWrite | undefined;
@@ -134,7 +134,7 @@ class Check {
     this.bytes = this.#chain.reduce((sum, segment) => sum + segment.fileBytes, 0);
   }
 
-  /** Examines all segments (files of the log). Yields the size of each segment, in bytes, before it examines the segment. */
+  /** Checks every segment file. Yields each file's size in bytes before checking it, for the progress display. */
   *segments(): Generator<number> {
     let scan = new LogScan(this.#disk, this.#seed);
     for (const [at, segment] of this.#chain.entries()) {
@@ -182,8 +182,8 @@ class Check {
   }
 
   /**
-   * Examines one segment (a file of the log). `scan` knows the log up to this segment. Returns the scan for the next
-   * segment: `scan` itself, or after damage a new scan, which knows nothing of the log before the damage.
+   * Checks one segment file. `scan` holds the state gathered from the earlier segments. Returns the scan to use for the
+   * next segment: `scan` itself, or a fresh one if this segment was damaged.
    */
   #segment(scan: LogScan, segment: StoredSegment, next: StoredSegment | undefined): LogScan {
     let current = scan;
@@ -193,8 +193,8 @@ class Check {
       (error) => {
         const hasBegun = current.map.segments.includes(segment);
         current = new LogScan(this.#disk, this.#seed);
-        // The error came before any batch was read: the header of this segment contradicts the segments before it. The
-        // batches may still be valid. So a new scan, which does not know the older segments, examines them.
+        // If the scan failed before the first batch, the segment's header contradicts the earlier segments. Its batches may
+        // still be valid, so check them again with the fresh scan.
         if (!hasBegun) current = this.#segment(current, segment, next);
         else if (error instanceof LogError) {
           const numberMin =
@@ -211,7 +211,7 @@ class Check {
   }
 
   /**
-   * Continues behind a damaged place: finds the next valid batch at or after `from`, and examines all batches that
+   * Resumes the check after damaged bytes: finds the next valid batch at or after `from`, and examines all batches that
    * follow it.
    */
   #afterDamage(path: string, from: number, numberMin: number, next: StoredSegment | undefined): void {
@@ -231,7 +231,7 @@ class Check {
     });
   }
 
-  /** Examines the next batches. Returns the number of the first batch that is not complete and valid. */
+  /** Checks batches `first` to `lastNumber`, and stops at an unreadable one. Returns the number of the next unread batch. */
   #batches(path: string, reader: BatchReader, first: number, lastNumber: number): number {
     let number = first;
     let link: number | undefined;
@@ -294,7 +294,7 @@ class Check {
     this.#findings.push({ code: "CORRUPTION", file, offset, found, wanted });
   }
 
-  /** Runs `look`. Turns a KvraftError into a finding, and then calls `failed` with this error. */
+  /** Runs `look`. If it throws a KvraftError, records the error in `#findings` and passes it to `failed`. */
   #guard(file: string, look: () => unknown, failed?: (error: KvraftError) => void): void {
     try {
       look();
@@ -305,7 +305,7 @@ class Check {
         this.#findings.push({ code: error.code, file: path, offset, found, wanted });
       } else
         this.#findings.push({ code: error.code, file, found: problemOf(error), wanted: "a file to be read" });
-      // If `failed` fails too, its error becomes another finding.
+      // Guard the `failed` callback too, so that a KvraftError from it is also recorded as a finding.
       if (failed !== undefined) this.#guard(file, () => failed(error));
     }
   }

@@ -3,13 +3,13 @@ import type { Index } from "../raft/types.ts";
 import type { LogMap } from "./log-map.ts";
 import { segmentHeaderBytes } from "./segment.ts";
 
-/** Says which entries must stay in the log when old segments (files of the log) are dropped. */
+/** Which entries log compaction must keep. */
 export interface Keep {
-  /** All entries after this index stay. The store (the database of the node) holds the entries up to this index durably. */
+  /** The last index that compaction may drop. The store has durably applied the entries up to here. */
   readonly upTo: Index;
-  /** At least this many of the last entries stay, for followers that are a little behind. Exception: `tailBytes`. */
+  /** How many of the newest entries to keep, so that a lagging follower needs no snapshot. Capped by `tailBytes`. */
   readonly tailEntries: number;
-  /** Fewer than `tailEntries` entries are enough if they take at least this many bytes in the files. */
+  /** Compaction may keep fewer than `tailEntries` entries if the kept ones take at least this many bytes on disk. */
   readonly tailBytes: number;
 }
 

@@ -7,16 +7,10 @@ import type { Entry, Index } from "../raft/types.ts";
  */
 const entryHeapBytes = 200;
 
-/**
- * Keeps the last entries of the log in memory, without a gap. They take at most `bytesMax` bytes, but the last entry
- * always stays.
- */
+/** A cache of the newest log entries. Above `bytesMax` it evicts the oldest ones, but never the last entry. */
 export class EntryTail {
   readonly #bytesMax: number;
-  /**
-   * The entries in memory begin at position `#head`. The positions before it are empty. They are removed many at a
-   * time, because each removal copies the rest of the array.
-   */
+  /** The cached entries, from position `#head` on. Evicted slots before it are trimmed in bulk, to save copying. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;

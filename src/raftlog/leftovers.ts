@@ -19,7 +19,7 @@ export function removeLogLeftovers(
   removeFiles(disk, folder, obsoletePaths, report);
 }
 
-/** Removes the unfinished files of a log, and the replaced files in `obsoletePaths`. */
+/** Deletes the `*.log.tmp` files in `folder`, and the superseded segment files listed in `obsoletePaths`. */
 export function removeFiles(
   disk: Disk,
   folder: string,
@@ -34,9 +34,9 @@ export function removeFiles(
     );
   }
   if (obsoletePaths.length === 0) return;
-  // A newer segment replaces these files, but its name may not be durable yet. Without this sync a power cut could
-  // remove the newer segment too.
+  // Sync the folder before deleting: the rename of the segment that supersedes `obsoletePaths` may not be durable yet, and
+  // a power cut must not lose both the old files and the new one.
   disk.syncFolder(folder);
-  // A power cut may bring these files back. The newer segment still replaces them, so the next start removes them again.
+  // The deletions need no sync: if a power cut brings the files back, the next startup deletes them again.
   for (const path of obsoletePaths) disk.remove(path);
 }

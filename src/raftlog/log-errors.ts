@@ -1,6 +1,6 @@
 import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 
-/** The place of a problem in a log. `kvraft doctor` lists these places. */
+/** Where a log file is damaged or unusable, with what was expected and found there. `kvraft doctor` prints this. */
 interface LogPlace {
   readonly path: string;
   readonly offset: number;
@@ -8,7 +8,7 @@ interface LogPlace {
   readonly found: string;
 }
 
-/** The error for a log that this node must not use. */
+/** Thrown when the Raft log is damaged, has an unknown format, or belongs to another node. */
 export class LogError extends KvraftError {
   readonly place: LogPlace;
 
@@ -18,7 +18,7 @@ export class LogError extends KvraftError {
   }
 }
 
-/** Returns the error for a log that lacks its newest writes (batches), although they were durable. */
+/** Returns the error for a log that has lost synced writes: it ends at batch `lastBatch`, but once reached `batchMin`. */
 export function setBackError(folder: string, batchMin: number, lastBatch: number): LogError {
   const wanted = `batch ${batchMin}, which was written and synced`;
   const found = lastBatch === 0 ? "no batch" : `its end after batch ${lastBatch}`;

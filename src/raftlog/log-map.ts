@@ -5,18 +5,18 @@ import type { StoredSegment } from "./stored-segment.ts";
 import { TermTable } from "./term-table.ts";
 
 /**
- * Stores the term and the segment (file of the log) of each entry, and which entries are configurations, but no data.
- * Recovery fills the map from the files, and each save extends it. Both call `beginSegment` and then `append`.
+ * The in-memory index of the log: each entry's term and segment file, and which entries are configurations. Recovery fills
+ * the map from the files, and each save extends it. Both call `beginSegment` and then `append`.
  *
- * Invariant: the ranges [from, to) of the segments, in order, are [firstIndex, lastIndex + 1) without a gap or an
- * overlap. A range is empty when all entries of the segment were replaced.
+ * Invariant: the ranges [from, to) of the segments, in order, are [firstIndex, lastIndex + 1) without a gap or an overlap.
+ * A range is empty when all entries of the segment were replaced.
  */
 export class LogMap {
   readonly #segments: StoredSegment[] = [];
   #firstIndex: Index = 1;
   #lastIndex: Index = 0;
   #terms = new TermTable(1, 0);
-  /** The indexes of the configurations, ascending. */
+  /** The log indexes of the config entries, ascending. */
   #configurations: Index[] = [];
 
   get firstIndex(): Index {
@@ -39,15 +39,12 @@ export class LogMap {
     return this.#terms.size;
   }
 
-  /** The indexes of the configurations in the log, ascending. A later change of the log may change this array too. */
+  /** The log indexes of the config entries, ascending. Not a copy: the array may change when the log does. */
   get configurations(): readonly Index[] {
     return this.#configurations;
   }
 
-  /**
-   * Returns about how many bytes the entries after `index` take in the files. The result may be too high by up to 128
-   * KiB and one batch.
-   */
+  /** Estimates the disk size of the entries after `index`, in bytes. May be too high by up to 128 KiB plus one batch. */
   bytesAfter(index: Index): number {
     let bytes = 0;
     for (let at = this.#segments.length - 1; at >= 0; at--) {
@@ -66,11 +63,10 @@ export class LogMap {
   }
 
   /**
-   * Adds the newest segment (file of the log). The segment replaces all entries from its first index on.
+   * Adds a segment file to the end of the log, and truncates the older entries from the segment's first index on.
    *
-   * The header of the segment names the write (batch) before it: `afterBatch`. Example: if this is batch 5, older
-   * segments that begin with batch 6 or later were replaced as a whole. The map forgets these segments and returns
-   * them. A node that starts applies the same rule (`chainOf` in recovery.ts).
+   * The segment continues the log after batch number `header.afterBatch`. Older segments that begin after that batch are
+   * obsolete: they are removed from the map and returned. `chainOf` in recovery.ts does the same at startup.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;
@@ -96,7 +92,7 @@ export class LogMap {
     return replaced;
   }
 
-  /** Adds the next entry, which is in the newest segment (file of the log). */
+  /** Records the next log entry as part of the newest segment file. */
   append({ index, term, kind }: Omit<Entry, "data">): void {
     assert(index === this.#lastIndex + 1, "entries follow each other without a gap");
     this.#lastIndex = index;

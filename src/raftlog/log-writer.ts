@@ -14,22 +14,19 @@ import {
 import { SegmentAppender } from "./segment-appender.ts";
 import { StoredSegment } from "./stored-segment.ts";
 
-/** The part of a segment's header that describes the log before the segment. A segment is a file of the log. */
+/** The state of the log at the point where a new segment file begins. It is stored in that file's header. */
 export type SegmentStart = Pick<SegmentHeader, "firstIndex" | "previousTerm" | "hardState">;
 
 /**
- * Whether a batch (the result of one write) begins a new segment (a file of the log):
+ * When a write to the log opens a new segment file:
  *
- * - `when-full`: only if the newest segment is full
+ * - `when-full`: only if it does not fit into the current one
  * - `now`: always
- * - `anew`: always, and the log begins anew with this batch, so all older batches no longer count
+ * - `anew`: always, and the new segment replaces the entire old log
  */
 export type Beginning = "when-full" | "now" | "anew";
 
-/**
- * The place of a batch: the bytes [offset, limit) in the file of `segment`. `begins` means that it is the segment's
- * first batch.
- */
+/** Where a batch was written: bytes [offset, limit) of `segment`. `begins` is true for the segment's first batch. */
 export interface BatchPlace {
   readonly segment: StoredSegment;
   readonly begins: boolean;
@@ -39,10 +36,7 @@ export interface BatchPlace {
 
 export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined) => void;
 
-/**
- * If the writer's buffer holds more bytes than this, the next batch gets a new buffer. So one large value does not
- * occupy memory for ever.
- */
+/** The encoding buffer is not reused after a batch larger than this, so that one large value does not pin memory. */
 const writerBytesMax = 1024 * 1024;
 const writerBytes = 64 * 1024;
 
@@ -61,10 +55,7 @@ export class LogWriter {
   readonly #options: LogOptions;
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
-  /**
-   * The number of the last batch whose write was started, and the checksum of its header. The next batch gets the next
-   * number. Its header repeats the checksum, unless the log begins anew.
-   */
+  /** The sequence number and header checksum of the latest batch, durable or not. The next batch is chained to them. */
   #number = 0;
   #link = 0;
   #writer = new ByteWriter(writerBytes);
@@ -72,7 +63,7 @@ export class LogWriter {
   #appender: SegmentAppender | undefined;
   #isClosed = false;
 
-  /** The writer fills the file with zeros in advance, for later batches. It calls `failed` when a write of zeros fails. */
+  /** `failed` is called if the background preallocation of a segment file (writing zeros) fails. */
   constructor(
     disk: Disk,
     folder: string,
@@ -105,9 +96,8 @@ export class LogWriter {
   }
 
   /**
-   * Writes the started batch without blocking the event loop. Calls `done` when the batch is durable or the write has
-   * failed, but never after `close`. A batch that begins the log anew replaces the old log at the moment when it
-   * becomes durable. After a crash before this moment the old log is still there.
+   * Asynchronously writes the batch prepared with `startBatch`. Calls `done` when it is durable or has failed, but never
+   * after `close`. With `beginning` set to "anew", the batch atomically replaces the old log when it becomes durable.
    */
   append(start: SegmentStart, beginning: Beginning, done: BatchDone): void {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
@@ -123,8 +113,8 @@ export class LogWriter {
   }
 
   /**
-   * Writes the started batch into a new segment, and returns when the batch is durable. The batch gets the number
-   * `number` + 1. It follows the batch `afterBatch`, whose headerCrc is `link`.
+   * Writes the batch prepared with `startBatch` into a new segment file, and blocks until it is durable. The batch gets the
+   * sequence number `number` + 1. `afterBatch` and `link` are the number and header checksum of its predecessor.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;
@@ -141,7 +131,7 @@ export class LogWriter {
     return this.#publish(header, bytes.length);
   }
 
-  /** Like `begin`, but the log begins anew with this batch. */
+  /** Writes the prepared batch into a new segment file that replaces the entire old log. Blocks until it is durable. */
   beginAnew(start: SegmentStart): BatchPlace {
     return this.begin(start, this.#number, 0, 0);
   }
@@ -157,7 +147,7 @@ export class LogWriter {
     return { firstBatch: this.#number + 1, afterBatch, link, firstIndex, previousTerm, hardState };
   }
 
-  /** Returns the first bytes of a new segment: its header and the started batch. */
+  /** Returns the initial content of a new segment file: `header`, then the prepared batch with its checksums filled in. */
   #seal(header: SegmentHeader): Bytes {
     this.#sealBatch(header.firstBatch, header.link);
     const bytes = this.#writer.view();
@@ -208,7 +198,7 @@ export class LogWriter {
     done(undefined, place);
   }
 
-  /** Gives a synced segment its final name. This segment is the newest one from now on. */
+  /** Renames a synced segment file from its temporary name to its final one. Later batches are appended to this file. */
   #publish(header: SegmentHeader, length: number): BatchPlace {
     const path = this.#pathOf(header);
     this.#disk.rename(unfinishedName(path), path);

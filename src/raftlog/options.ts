@@ -3,43 +3,39 @@ import type { EntryId } from "../raft/types.ts";
 /** The limits of a Raft log on the disk and in memory. All sizes are in bytes. */
 export interface LogOptions {
   /**
-   * The largest size of a segment (a file of the log), in bytes. A batch (the result of one write) that does not fit begins
-   * a new segment. Only a segment with one larger batch may exceed this size. Small segments let the log free disk space
-   * early. Large segments make the cost of a new file (two syncs) unimportant.
+   * The maximum size of a segment file, in bytes. A write that does not fit starts a new file; only a single oversized
+   * write can exceed the limit. Smaller files free disk space sooner, but each new file costs two syncs.
    */
   readonly segmentBytesMax: number;
   /**
-   * The number of zeros that the log keeps written after its end; 0 for none. A batch that is written over these zeros
-   * does not change the size of the file, so its sync writes no metadata. Measured for a batch of 16 KiB: 0.12 ms
-   * instead of 0.20 ms.
+   * How many bytes to preallocate after the end of the log by writing zeros; 0 for none. Overwriting zeros does not change
+   * the file size, so the sync writes no metadata. Measured for a 16 KiB append: 0.12 ms instead of 0.20 ms.
    */
   readonly aheadBytes: number;
   /**
-   * The largest single write of zeros, in bytes. A batch may have to wait for a write of zeros in the file system, so a
-   * large write can delay it. But small writes need more syncs. Measured times of a batch: with 256 KiB the 90th
-   * percentile is worse (0.36 ms) than with 1 MiB (0.15 ms), and with 4 MiB the 99th percentile is worse.
+   * The maximum bytes of zeros that one preallocation step writes. Large steps can delay log appends; small steps need more
+   * syncs. Measured append latency: p90 is 0.36 ms with 256 KiB and 0.15 ms with 1 MiB, and 4 MiB worsens p99.
    */
   readonly fillBytes: number;
   /**
-   * The memory for the last entries of the log, in bytes, including the objects around their data. Followers and the
-   * state machine nearly always need these entries. Older entries are read from the files.
+   * The size of the cache of the newest log entries, in bytes, including object overhead. Followers and the state machine
+   * nearly always need these entries. Older entries are read from the files.
    */
   readonly tailBytesMax: number;
   /**
-   * A save with more bytes than this becomes several batches, and each batch is synced before the next one is written.
-   * Small batches block the event loop only for a short time. They also make it cheap to read one old entry, because a
-   * read checks the whole batch.
+   * `saveRaftState` splits a write of more bytes than this into several batches, and each batch is synced before the next
+   * one is written. Small batches block the event loop only for a short time. They also make it cheap to read one old
+   * entry, because a read checks the whole batch.
    */
   readonly batchBytesMax: number;
   /**
-   * The number of segments (files of the log) that stay open for reading. The leader reads old entries for a follower that
-   * is far behind, one segment after the other.
+   * The maximum number of segment files kept open for reading old entries. A few are enough, because a lagging follower is
+   * served from one file after the other.
    */
   readonly openSegmentsMax: number;
   /**
-   * The log must contain the write (batch) with this number or a later one. The node remembers this number outside of
-   * the log, in the file `admitted`. A log that ends earlier was set back to an older state, or has lost its newest
-   * files. 0 when the node remembers no number.
+   * Detects a log that was restored from an old copy or has lost its newest files: opening fails if the sequence number of
+   * its last write is below this. The value comes from the file `admitted`, outside the log. 0 disables the check.
    */
   readonly batchMin: number;
   /**
@@ -49,11 +45,11 @@ export interface LogOptions {
   readonly stored?: StoredPart;
 }
 
-/** Describes the entries that the store holds durably. */
+/** How far the store has durably applied the log, and how much of the log to keep when compacting it at startup. */
 export interface StoredPart {
-  /** The last entry that the store contains. */
+  /** The last log entry that the store has durably applied. */
   readonly applied: EntryId;
-  /** How many of these entries stay in the log; see `Keep`. */
+  /** How much of the end of the log compaction keeps for lagging followers; see `Keep`. */
   readonly tailEntries: number;
   readonly tailBytes: number;
 }

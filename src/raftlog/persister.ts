@@ -36,15 +36,12 @@ export interface SavedState {
 
 type Done = (error?: Error) => void;
 
-/**
- * A save that is not finished. A large save has several batches; each batch is durable before the next one is
- * written.
- */
+/** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
 interface Save extends SavedState {
   readonly done: Done;
   /** The durable batches of this save. `entriesEnd` is the position in `entries` after the last entry of a batch. */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
-  /** The number of entries in the durable batches. */
+  /** How many of `entries` have been written and synced so far. */
   written: number;
 }
 
@@ -75,12 +72,12 @@ export class Persister implements LogView {
   #lastBatch = 0;
 
   /**
-   * Opens the log in a folder. A missing or empty folder becomes an empty log. Everything that the opened log shows
-   * is durable, even if an earlier process wrote it and did not sync it. `report` receives a line about each thing
-   * that was cut off or removed.
+   * Opens the log in a folder. A missing or empty folder becomes an empty log. Everything in the opened log is durable,
+   * even if an earlier process wrote it and did not sync it. `report` receives a message for each torn write or unfinished
+   * file that was discarded.
    *
-   * Throws CORRUPTION, FORMAT or IDENTITY before it changes anything on the disk. Throws IO_ERROR or NO_SPACE when
-   * the disk fails.
+   * Throws CORRUPTION, FORMAT or IDENTITY before it changes anything on the disk. Throws IO_ERROR or NO_SPACE when the disk
+   * fails.
    */
   static open(
     disk: Disk,
@@ -128,30 +125,24 @@ export class Persister implements LogView {
     return this.#map.lastIndex;
   }
 
-  /** The number of the last durable write (batch). The number never decreases, even when the log begins anew. */
+  /** The sequence number of the last durable write. It never decreases, even when a snapshot replaces the log. */
   get lastBatch(): number {
     return this.#lastBatch;
   }
 
-  /** The size of all files of the log in bytes, including the zeros that were written in advance for later writes. */
+  /** The total size of the log's files in bytes, including preallocated space. */
   get bytes(): number {
     let bytes = 0;
     for (const segment of this.#map.segments) bytes += segment.fileBytes;
     return bytes;
   }
 
-  /**
-   * Returns about how many bytes the entries after `index` take in the files. Entries that are not written yet do not
-   * count.
-   */
+  /** Estimates the disk size of the saved entries after `index`, in bytes. */
   bytesAfter(index: Index): number {
     return this.#map.bytesAfter(index);
   }
 
-  /**
-   * The indexes of the configurations in [firstIndex, lastIndex], ascending. A later change of the log may change this
-   * array too.
-   */
+  /** The log indexes of the config entries, ascending. Not a copy: the array may change when the log does. */
   get configurations(): readonly Index[] {
     return this.#map.configurations;
   }
@@ -184,25 +175,24 @@ export class Persister implements LogView {
     return entries;
   }
 
-  /** Returns the durable state of the log. A save that is still in progress does not count. */
+  /** Returns the hard state and the index range of the log as of the last completed `saveRaftState`. */
   readRaftState(): { hardState: HardState; firstIndex: Index; lastIndex: Index } {
     return { hardState: this.#hardState, firstIndex: this.firstIndex, lastIndex: this.lastIndex };
   }
 
   /**
-   * Appends to the log and syncs it, without blocking the event loop. Then calls `done`. Only one save may be in
-   * progress.
+   * Appends to the log and syncs it, without blocking the event loop. Then calls `done`. Only one save may be in progress.
    *
-   * The index of the first entry is at most `lastIndex` + 1. The entries replace all entries of the log from this index
-   * on. Readers see the new entries just before `done` is called. The log keeps the entry objects, so the caller must
-   * not change them.
+   * The index of the first entry is at most `lastIndex` + 1. The entries replace all entries of the log from this index on.
+   * Readers see the new entries just before `done` is called. The log keeps the entry objects, so the caller must not
+   * change them.
    *
-   * With a `start` the log begins anew after that entry. If a crash interrupts the save, the next start finds the old
-   * log, or the new log up to one of its entries, but never a mixture.
+   * If `state.start` is set, the log is emptied and restarts after that entry. After a crash during such a save, recovery
+   * finds the old log or a prefix of the new one, but never a mixture.
    *
-   * After a failed write the content of the file is unknown. A second sync would not help, because it does not repeat
-   * the work of the failed one. So the log accepts no more writes, and every later save reports the same error. In this
-   * case `done` may run before this method returns.
+   * After a failed write the content of the file is unknown. A second sync would not help, because it does not repeat the
+   * work of the failed one. So the log accepts no more writes, and every later save reports the same error. In this case
+   * `done` may run before this method returns.
    */
   saveRaftState(state: SavedState, done: Done): void {
     assert(!this.#isClosed, "a log is not written after it was closed");
@@ -266,8 +256,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Drops old segments as `compact` does. If this log does not contain the last entry that the store has applied, log
-   * and store do not match, and nothing is dropped.
+   * Deletes, at startup, old segments whose entries the store has applied. Deletes nothing if the log lacks `applied`, the
+   * store's last applied entry, because log and store then do not match.
    */
   #dropStored({ applied, tailEntries, tailBytes }: StoredPart): void {
     if (this.#map.term(applied.index) !== applied.term) return;
@@ -286,12 +276,10 @@ export class Persister implements LogView {
   }
 
   /**
-   * Writes the last batch a second time, into a new segment.
+   * Makes the last recovered batch durable by copying it into a new segment, which supersedes the original.
    *
-   * The recovered bytes may exist only in the memory of the operating system: the earlier process may have ended before
-   * its sync, or after a failed sync. All batches before the last one are durable, because the last batch was written
-   * only after their sync. The copy makes the last batch durable too. Example: the last batch has the number 7. The
-   * header of the new segment says that the copy follows batch 6, so the original no longer counts.
+   * The previous process may have died before it synced that batch, or its sync may have failed, so the batch may exist
+   * only in the page cache. Earlier batches need no copy: each was synced before the next was written.
    */
   #repeatLastBatch(disk: Disk, recovered: RecoveredLog): void {
     const { last } = recovered;
@@ -305,8 +293,8 @@ export class Persister implements LogView {
     const replaced = this.#showBatch(this.#writer.begin(start, last.number, last.afterBatch, last.link));
     const records = new RecordReader(payload);
     while (records.next()) this.#map.append(records);
-    // If the original was the first batch of its segment, the copy has replaced that whole segment. Without this
-    // removal, each start without a later save would leave a useless file.
+    // If the copied batch was the only one in its old segment, that file is now obsolete. Delete it, or every restart of an
+    // idle node would leave a file behind.
     this.#remove(replaced);
   }
 
@@ -318,8 +306,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. Entries that the current save replaces must stay. Otherwise
-   * the log could begin with entries that are about to be replaced.
+   * Returns whether `compact` may drop the oldest segment. It may not if a save in progress overwrites entries of that
+   * segment, because the log could then begin with entries that are about to be replaced.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;
@@ -341,7 +329,7 @@ export class Persister implements LogView {
     }
   }
 
-  /** Starts to write the next batch of a save. */
+  /** Encodes as many unwritten entries of `save` as fit into one batch, and starts to write that batch. */
   #writePart(save: Save): void {
     const { entries, written } = save;
     const entriesEnd = this.#partEnd(save);
@@ -381,10 +369,7 @@ export class Persister implements LogView {
     return end;
   }
 
-  /**
-   * Describes the log before the next batch of this save. A segment header needs this if the batch begins a new
-   * segment.
-   */
+  /** Returns the segment header fields to use if the next batch of `save` has to start a new segment file. */
   #startOf(save: Save): SegmentStart {
     const { entries, written, start } = save;
     if (written === 0 && start !== undefined) return this.#startAfter(start);
@@ -441,8 +426,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Adds the place of a durable batch to the map of the log. The caller then appends the entries of the batch to the
-   * map. Returns the segments that no longer count, so that the caller can remove their files.
+   * Records the file position of a durable batch in `#map`; the caller must then append the batch's entries to `#map`.
+   * Returns the segments that the batch made obsolete, for the caller to delete.
    */
   #showBatch({ segment, begins, offset, limit }: BatchPlace): StoredSegment[] {
     this.#lastBatch = this.#writer.lastBatch;
@@ -465,8 +450,8 @@ export class Persister implements LogView {
 }
 
 /**
- * Returns the hard state (term, vote and commit index) for the next batch of a save. A large save has several batches.
- * Only the last one may contain a commit index beyond its own entries, because a crash may prevent the next batch.
+ * Returns the hard state to store in the next batch of `save`. If more batches follow, caps the commit index at this
+ * batch's last entry, so that a crash between batches cannot leave it beyond the end of the log.
  */
 function partState(save: Save, entriesEnd: number): HardState | undefined {
   const { hardState, entries } = save;

@@ -21,10 +21,7 @@ const kindByType: readonly (EntryKind | undefined)[] = [undefined, undefined, "n
 
 /** The largest size of an entry without its data, in bytes: the kind, and three varints of at most 8 bytes. */
 export const entryOverheadBytes = 25;
-/**
- * The largest data of one entry, in bytes. An entry of this size and a hard state (term, vote and commit index) fit into one
- * batch, the result of one write to the log.
- */
+/** The maximum size of one entry's data, in bytes. Leaves room in a batch for the entry's other fields and a hard state. */
 export const entryDataBytesMax = payloadBytesMax - 256;
 
 export function writeHardState(writer: ByteWriter, state: HardState): void {
@@ -50,7 +47,7 @@ export class EntryReader {
   kind: EntryKind = "noop";
   term: Term = 0;
   index: Index = 0;
-  /** A part of the bytes that are being read, not a copy. */
+  /** The data of the current entry: a view into the input buffer, not a copy. */
   data: Bytes = emptyBytes;
   readonly #reader: ByteReader;
 

@@ -1,12 +1,12 @@
 /**
  * Reads a log from its files, and distinguishes the end of the log, an interrupted last write, and damage:
  *
- * 1. A segment gets its final name only after its header and first batch were synced (log-writer.ts). So a bad header
- *    or a bad first batch is always damage.
- * 2. The header of each segment names the last older batch that still counts. Example: batch 5. Then all bytes after
- *    batch 5 in the older segments are ignored. A missing or bad batch up to batch 5 is damage.
- * 3. In the last segment, zeros up to the end of the file mean the end of the log. Other bytes are damage if the header
- *    of a later batch follows them, because batch n is written only after batch n - 1 was synced. Otherwise they are an
+ * 1. A segment gets its final name only after its header and first batch were synced (log-writer.ts). So a bad header or a
+ *    bad first batch is always damage.
+ * 2. The header of each segment names the batch that it follows. If that is batch 5, all bytes after batch 5 in the older
+ *    segments are ignored. A missing or bad batch up to batch 5 is damage.
+ * 3. In the last segment, zeros up to the end of the file mean the end of the log. Other bytes are damage if the header of
+ *    a later batch follows them, because batch n is written only after batch n - 1 was synced. Otherwise they are an
  *    interrupted write.
  *
  * This file changes nothing on the disk.
@@ -26,22 +26,19 @@ import { RecordReader } from "./records.ts";
 import { decodeSegmentHeader, firstBatchOfName, type SegmentHeader, segmentHeaderBytes } from "./segment.ts";
 import { StoredSegment } from "./stored-segment.ts";
 
-/** The size of one read, in bytes. Larger reads are not faster. */
+/** Recovery reads log files in chunks of this many bytes. Larger reads are not faster. */
 const chunkBytes = 1024 * 1024;
 
 /**
- * The last batch of a log, and the state before this batch. Each start of the node writes the last batch again, into a
- * new segment. The header of this segment must contain the state before the batch.
+ * The position of the log's last batch, and the state of the log just before it. At startup, `Persister` needs both to copy
+ * this batch, which may not have been synced, into a new segment.
  */
 export interface LastBatch {
   readonly path: string;
   readonly offset: number;
   readonly payloadBytes: number;
   readonly number: number;
-  /**
-   * The number of the batch before the last batch. It may be lower than `number` - 1, because a new segment (file of the
-   * log) can skip numbers.
-   */
+  /** The sequence number of the preceding batch. May be below `number` - 1, because a new segment can skip numbers. */
   readonly afterBatch: number;
   readonly link: number;
   /** The index of the first entry in the batch. If the batch has no entry, the index that the next entry will have. */
@@ -113,9 +110,9 @@ export function readSegment(disk: Disk, folder: string, name: string, owner: Log
 }
 
 /**
- * Returns the segments (files of the log) that still count. The header of a segment names the write (batch) before it:
- * `afterBatch`. Example: if this is batch 5, older segments that begin with batch 6 or later were replaced. Their paths
- * are added to `obsoletePaths`.
+ * Returns the segment files that make up the current log, and adds the paths of the others to `obsoletePaths`. Each header
+ * names the batch that its segment follows (`afterBatch`). If that is batch 5, older segments that begin with batch 6 or
+ * later are obsolete.
  */
 export function chainOf(segments: readonly StoredSegment[], obsoletePaths: string[]): StoredSegment[] {
   const chain: StoredSegment[] = [];
@@ -156,7 +153,7 @@ export class LogScan {
 
   /**
    * Reads the batches of one segment. `next` is the segment after it, or undefined for the last segment. Batches after
-   * `next.header.afterBatch` do not count, so they are not read.
+   * `next.header.afterBatch` are superseded by `next`, so they are not read.
    */
   segment(segment: StoredSegment, next: StoredSegment | undefined): void {
     if (this.last === undefined) this.#startFrom(segment.header);
@@ -175,7 +172,7 @@ export class LogScan {
     }
   }
 
-  /** Takes the state of the log from the header of the first file of the log. Older files may have been dropped. */
+  /** Initializes the scan from the header of the oldest segment, which records the state that any deleted segments left. */
   #startFrom(header: SegmentHeader): void {
     this.#number = header.afterBatch;
     this.#link = header.link;
@@ -259,7 +256,10 @@ export class LogScan {
     }
   }
 
-  /** Decides why the reader has found no complete batch at its offset: end of the log, interrupted write, or damage. */
+  /**
+   * Called when `reader` finds no valid batch at its offset. Returns normally at the clean end of the log, sets `torn` for
+   * an interrupted last write, and throws for damage.
+   */
   #checkEnd(
     segment: StoredSegment,
     file: DiskFile,

@@ -3,15 +3,12 @@ import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { LogOptions } from "./options.ts";
 
-/** While a file of the log is still nearly empty, at most this many zeros are written in advance for its later batches. */
+/** How many bytes to preallocate in a new segment file. The amount grows with the file, up to `aheadBytes`. */
 const firstAheadBytes = 256 * 1024;
 
 type Done = (error?: Error) => void;
 
-/**
- * The zeros that are written in advance after the end of a log. All logs of a process share this array. It is as long as the
- * largest write of zeros so far.
- */
+/** A shared buffer of zeros for preallocating log files. It grows on demand. */
 let zeros: Bytes = new Uint8Array(0);
 
 function zerosOf(length: number): Bytes {
@@ -30,12 +27,12 @@ function zerosOf(length: number): Bytes {
 export class SegmentAppender {
   readonly #file: DiskFile;
   readonly #options: LogOptions;
-  /** Called when a write of zeros failed. The content of the file is unknown from then on. */
+  /** Called when preallocation (writing zeros) fails. The content of the file is unknown from then on. */
   readonly #failed: (error: Error) => void;
-  /** The offset of the next batch. */
+  /** The file offset at which the next batch will be written. */
   #position: number;
   #filledTo: number;
-  /** Undefined while no zeros are being written. */
+  /** The file offset at which the preallocation write in flight ends. Undefined if none is in flight. */
   #fillingTo: number | undefined;
   #waiting: { bytes: Bytes; done: Done } | undefined;
   #isClosed = false;
@@ -58,7 +55,7 @@ export class SegmentAppender {
     return this.#position;
   }
 
-  /** The length of the file in bytes, without zeros that are still being written. */
+  /** The size of the file in bytes, not including a preallocation write that is still in flight. */
   get fileBytes(): number {
     return Math.max(this.#position, this.#filledTo);
   }
@@ -80,7 +77,7 @@ export class SegmentAppender {
     this.#fill();
   }
 
-  /** Closes the file. Afterwards `done` may still run for a batch that is being written, but not for one that waits. */
+  /** Closes the file. An `append` whose write has started may still call its `done`; a queued one never does. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -89,8 +86,8 @@ export class SegmentAppender {
   }
 
   /**
-   * Starts the next write of zeros when too few zeros are left after the last batch. The number of zeros grows with
-   * the segment. So a node that writes little or restarts often does not leave megabytes of zeros behind.
+   * Preallocates more of the file, by writing zeros, when little preallocated space is left. The amount grows with the
+   * file, so that a node that writes little or restarts often does not waste megabytes.
    */
   #fill(): void {
     const { aheadBytes, fillBytes, segmentBytesMax } = this.#options;

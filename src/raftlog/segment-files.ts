@@ -14,7 +14,7 @@ export class SegmentFiles {
   readonly #disk: Disk;
   readonly #seed: number;
   readonly #openMax: number;
-  /** The open files by their path. The file that was used last is the last one in the map. */
+  /** An LRU cache of open segment files, by path. The most recently used file is last. */
   readonly #files = new Map<string, DiskFile>();
 
   constructor(disk: Disk, seed: number, openMax: number) {
@@ -29,10 +29,10 @@ export class SegmentFiles {
 
   /**
    * Adds the entries of [from, limit) in `segment` to `into`, while their data fits in `bytesLeft` bytes. If `into` is
-   * empty, the first entry is added even if it does not fit. Returns the rest of `bytesLeft`; the result is negative
-   * when an entry did not fit.
+   * empty, the first entry is added even if it does not fit. Returns the rest of `bytesLeft`; the result is negative when
+   * an entry did not fit.
    *
-   * Every batch is checked again, because bytes that changed on the disk must not reach other members.
+   * Verifies the checksums on every read, because corrupted entries must not reach other members.
    */
   read(segment: StoredSegment, from: Index, limit: Index, bytesLeft: number, into: Entry[]): number {
     const start = segment.offsetBefore(from);
@@ -64,9 +64,9 @@ export class SegmentFiles {
   }
 
   /**
-   * Removes segments durably. A crash during this call may bring back any of them, for example the first one without
-   * the second. This does no harm if they were replaced. But segments that still count could then form a log with a
-   * gap, which a start refuses. So the caller must remove these one by one, the oldest first.
+   * Deletes segment files and syncs the folder. After a crash during the call, any subset of them may remain. That is
+   * harmless for superseded segments. Compaction must delete one file per call, oldest first, or a crash could leave a gap
+   * in the log, which recovery rejects.
    */
   remove(folder: string, paths: readonly string[]): void {
     for (const path of paths) {

@@ -10,24 +10,23 @@
  *     raftGroup    = u16, 0
  *     clusterId, nodeId = id
  *     firstBatch   = u53, the number of the first batch in this segment
- *     afterBatch   = u53, the number of the batch before firstBatch; 0 if the log starts here: no older segment counts
+ *     afterBatch   = u53, the number of the batch before firstBatch; 0 if this segment replaces all older ones
  *     link         = u32, the headerCrc of batch afterBatch; 0 when there is none
  *     firstIndex   = u53, the index of the first entry in this segment, also when the entry is not written yet
  *     previousTerm = u53, the term of the entry before firstIndex
  *     term, hasVote:u8, vote:id, commit = the hard state (u53) after batch afterBatch
  *     crc          = u32, CRC-32 of the 4092 bytes before it
  *
- * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. The order of the segments is the
- * order of their batches. The indexes of the entries ascend within a segment, because a batch that replaces the end
- * of the log starts a new segment. The header fills a memory page of its own. So a later write of a batch never
- * writes the header again, and cannot damage it.
+ * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. The order of the segments is the order
+ * of their batches. The indexes of the entries ascend within a segment, because a batch that replaces the end of the log
+ * starts a new segment. The header fills a memory page of its own. So a later write of a batch never writes the header
+ * again, and cannot damage it.
  *
- * A new log starts with batch 1 and entry 1. A log that begins anew after a snapshot starts with a segment whose
- * afterBatch is 0 too. In this segment firstBatch continues the old numbers, and firstIndex and previousTerm say
- * where the snapshot ends.
+ * A new log starts with batch 1 and entry 1. A log that begins anew after a snapshot starts with a segment whose afterBatch
+ * is 0 too. In this segment firstBatch continues the old numbers, and firstIndex and previousTerm say where the snapshot
+ * ends.
  *
- * Example: 00000000000000000001-00000000000000000001.log of cluster 00000000000000c1 and node 00000000000000a1 begins
- * with
+ * Example: 00000000000000000001-00000000000000000001.log of cluster 00000000000000c1 and node 00000000000000a1 begins with
  *
  *     D7 6B 67 73   02 00   00 00   00 00 00 00 00 00 00 C1   00 00 00 00 00 00 00 A1   magic ... nodeId
  *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   00 00 00 00                   batch 1 after 0, link 0
@@ -57,10 +56,7 @@ export interface SegmentHeader {
   readonly link: number;
   readonly firstIndex: Index;
   readonly previousTerm: Term;
-  /**
-   * The hard state (term, vote and commit index) before the first batch of the segment. So a vote is not lost when older
-   * segments are dropped.
-   */
+  /** The term, vote and commit index when this segment began. Repeated here to survive the deletion of older segments. */
   readonly hardState: HardState;
 }
 
@@ -79,15 +75,12 @@ export function isUnfinishedName(name: string): boolean {
   return name.endsWith(".log.tmp") && namePattern.test(name.slice(0, -".tmp".length));
 }
 
-/** Returns whether the log starts with this segment (file). Then older segments do not belong to the log any more. */
+/** Returns whether this segment file begins a new log, which makes all older segments obsolete. */
 export function isStartOfLog(header: SegmentHeader): boolean {
   return header.afterBatch === 0;
 }
 
-/**
- * Returns the number of the first batch that a file name contains, or undefined when the file name is not the name of
- * a segment.
- */
+/** Extracts `firstBatch` from a file name `<firstIndex>-<firstBatch>.log`. Returns undefined for any other name. */
 export function firstBatchOfName(name: string): number | undefined {
   const parts = namePattern.exec(name);
   return parts === null ? undefined : Number(parts[2]);
@@ -158,7 +151,7 @@ export function decodeSegmentHeader(
   }
 }
 
-/** Returns the owner that a header names, or undefined when `bytes` are not a complete and valid header. */
+/** Returns the cluster id and node id in a segment header, or undefined if the header is incomplete or damaged. */
 export function ownerOfSegment(bytes: Bytes): LogOwner | undefined {
   if (bytes.length < segmentHeaderBytes || readU32(bytes, 0) !== magicNumber) return undefined;
   if (crc32(bytes.subarray(0, checkedBytes)) !== readU32(bytes, checkedBytes)) return undefined;

@@ -3,30 +3,27 @@ import type { Index } from "../raft/types.ts";
 import { type SegmentHeader, segmentHeaderBytes } from "./segment.ts";
 
 /**
- * The distance in bytes between two marks of a segment (file of the log). A mark is the known offset of a batch (the result
- * of one write). To find one entry, a read skips at most this number of bytes and one batch.
+ * Each segment file has a sparse index in memory, with a file offset (a mark) about every this many bytes. To find an
+ * entry, a read scans at most this many bytes plus one batch.
  */
 const markSpacingBytes = 128 * 1024;
 
 /**
- * Describes one segment (file of the log). This object takes a few hundred bytes of memory, and 16 bytes more for each 128
- * KiB of the segment.
+ * The in-memory metadata of one segment file. It takes a few hundred bytes of memory, and 16 bytes more for each 128 KiB of
+ * the segment.
  *
  * Invariant: the segment contains the entries of [from, to), in ascending order. `from <= to`.
  */
 export class StoredSegment {
   readonly path: string;
   readonly header: SegmentHeader;
-  /** The size of the file, including the zeros that were written in advance for later batches. */
+  /** The size of the file, including preallocated space. */
   fileBytes: number;
   from: Index;
   to: Index;
   /** The offset after the last batch that was added with `addBatch`. All batches before this offset are complete. */
   contentBytes = segmentHeaderBytes;
-  /**
-   * The marks: entry `#markIndexes[i]` is the first entry of the batch at offset `#markOffsets[i]`. Both arrays
-   * ascend.
-   */
+  /** A sparse index, ascending: the batch at file offset `#markOffsets[i]` begins with the entry `#markIndexes[i]`. */
   readonly #markIndexes: Index[] = [];
   readonly #markOffsets: number[] = [];
 
@@ -42,7 +39,7 @@ export class StoredSegment {
     return this.#markOffsets.length;
   }
 
-  /** Adds the complete batch at [offset, limit). `index` is the index of its first entry. */
+  /** Records that the file holds a complete batch at bytes [offset, limit), whose first entry has the log index `index`. */
   addBatch(index: Index, offset: number, limit: number): void {
     assert(offset >= this.contentBytes, "batches are added in the order of the file");
     this.contentBytes = limit;

@@ -6,7 +6,7 @@ import type { Index, Term } from "../raft/types.ts";
  * of elections and not with the length of the log.
  */
 export class TermTable {
-  /** Ascending. The entries from `#starts[i]` up to the next start have the term `#terms[i]`. */
+  /** The log indexes at which a new term begins, ascending. Term `#terms[i]` begins at `#starts[i]`. */
   readonly #starts: Index[];
   readonly #terms: Term[];
 
@@ -24,7 +24,7 @@ export class TermTable {
     return this.#starts.length;
   }
 
-  /** Adds the entry after the last one. */
+  /** Records the term of a newly appended log entry. */
   append(index: Index, term: Term): void {
     if (this.#terms[this.#terms.length - 1] === term) return;
     this.#starts.push(index);
@@ -53,7 +53,7 @@ export class TermTable {
   term(index: Index): Term {
     let low = 0;
     let high = this.#starts.length - 1;
-    // Most callers ask for the end of the log.
+    // Fast path: most lookups are for entries of the latest term.
     if (this.#starts[high]! <= index) return this.#terms[high]!;
     while (low < high) {
       const middle = (low + high + 1) >>> 1;
