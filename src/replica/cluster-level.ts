@@ -9,22 +9,16 @@ import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
 
 export interface ClusterLevelOptions {
-  /**
-   * The setting `levelMax` of this server. The level of a cluster says which commands and formats its members may use.
-   * As the leader, this server does not raise the level above `levelMax`.
-   */
+  /** As the leader, this server does not raise the cluster's feature level above this setting. */
   readonly levelMax: number;
-  /** The level with which the cluster has begun. 1 on a server that has joined later. */
+  /** The feature level with which the cluster was formed. 1 on a server that joined later. */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "level">;
   readonly driver: Pick<Driver, "isReady" | "applied" | "start" | "sealUpTo">;
   /** Returns the members in the newest configuration, which may not be committed yet. */
   readonly members: () => Members;
-  /**
-   * The highest level (set of commands and formats) that the member's present process supports. Undefined while the
-   * member is not connected.
-   */
+  /** Returns the highest feature level that a member's running build supports, or undefined if it is not connected. */
   readonly supportedBy: (nodeId: NodeId) => number | undefined;
   readonly log: (line: string) => void;
 }
@@ -36,12 +30,9 @@ export interface ClusterLevelOptions {
  */
 export class ClusterLevel {
   readonly #options: ClusterLevelOptions;
-  /** The last command for a new level of the cluster that this node has proposed: its term, and the new level. */
+  /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
-  /**
-   * The level of the cluster that the last log line has named. Before the first such line, the level at the start of
-   * the process.
-   */
+  /** The feature level that was last logged, or the one found at startup. Used to log each rise once. */
   #told: number;
 
   constructor(options: ClusterLevelOptions) {
@@ -50,9 +41,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The highest level of the cluster (set of commands and formats) that a command in the log sets, even if that command
-   * is not applied yet. This is correct only while this node leads and is ready. Then it has applied all entries of
-   * earlier leaders, so only its own last proposal can have a higher level than the applied state.
+   * The cluster's feature level, including a rise that is proposed but not applied yet. Valid only on a leader that has
+   * applied all entries of earlier terms, because only its own proposal can be pending then.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -60,10 +50,7 @@ export class ClusterLevel {
     return term === raft.term ? Math.max(level, machine.level) : machine.level;
   }
 
-  /**
-   * Raises the level of the cluster (the commands and formats that it may use) if that is possible, and logs a line
-   * when the level has risen. Called several times a second.
-   */
+  /** Proposes the next feature level when possible, and logs each rise. Called several times a second. */
   check(): void {
     const { driver, raft, machine } = this.#options;
     this.#noticeRise();
@@ -73,9 +60,8 @@ export class ClusterLevel {
   }
 
   /**
-   * Returns the refusal of a request that needs newer commands or formats (a higher level) than the cluster may use
-   * now. The status is ErrLevel when a person must change something first. Otherwise it is ErrBusy, and the client tries
-   * again.
+   * Returns the error for a request that needs a higher feature level than the cluster has. The status is ErrLevel if the
+   * operator must act first. Otherwise it is ErrBusy, and the client retries.
    */
   refusalOf(level: number): { status: Status; text: string } {
     const obstacle = this.#obstacleTo(level);
@@ -84,10 +70,7 @@ export class ClusterLevel {
     return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
-  /**
-   * Returns why the leader may not raise the level of the cluster (the commands and formats that it may use) to
-   * `level`. Returns undefined when nothing is in the way.
-   */
+  /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
@@ -107,8 +90,8 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // Makes the store write the new level to the disk soon. An older build that starts on this folder then finds the
-    // level, and refuses to start. In a new cluster the first entries of the log show the level, so nothing is written.
+    // Flush the new level to the store's files, so that an older build refuses to start on this folder. The level with
+    // which the cluster was formed needs no flush: it is in the first log entries.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

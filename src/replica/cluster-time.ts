@@ -12,11 +12,14 @@ import type { Message, NodeId, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
- * Commands carry lease time, the clock of the cluster, into the log. When there are no commands, the leader writes one
- * only for this purpose after this many milliseconds. Otherwise lease time could fall far back when all nodes restart.
+ * An idle leader writes the cluster's lease clock to the log this often, in ms. After a restart of all nodes the clock
+ * resumes from the last value in the log, so this limits how far it falls back.
  */
 const clockEntryEveryMs = 60_000;
-/** The same while leases exist. A restart of all nodes lengthens a lease by at most this much lease time. */
+/**
+ * Replaces `clockEntryEveryMs` while leases exist. After a restart of all nodes the lease clock falls back, and so
+ * extends each lease, by at most this many ms.
+ */
 const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
 const wallCheckEveryMs = 1_000;
@@ -37,15 +40,15 @@ export interface ClusterTimeOptions {
   readonly isReady: () => boolean;
   readonly propose: (command: Bytes) => StartResult;
   /**
-   * Lease time, the clock of the cluster, stops when the leader has heard no quorum for this many milliseconds, or when
-   * entries have waited that long and none was committed.
+   * The election timeout in ms. The cluster's lease clock pauses when the leader has had no replies from a quorum for
+   * this long, or has committed none of its pending entries for this long.
    */
   readonly electionMs: number;
 }
 
 /**
- * The clock of a voter, as the leader has heard it in this term. `heardAtMs` and `wallAtMs` are times of this node's
- * monotonic clock.
+ * When the leader last got a reply from a voter in this term, and the wall clock that the voter reported. `heardAtMs` and
+ * `wallAtMs` are on the leader's monotonic clock.
  */
 interface Voter {
   heardAtMs: number;
@@ -58,7 +61,7 @@ interface Voter {
 }
 
 /**
- * The two times of a cluster.
+ * Keeps the two clocks that all members share: lease time and wall time.
  *
  * **Lease time** counts the milliseconds of the leader's monotonic clock. Commands and heartbeats carry it. A new
  * leader has applied the whole log before it serves, and continues from the highest lease time that it knows. Lease
@@ -73,44 +76,37 @@ export class ClusterTime {
   /** The term in which this node leads and serves requests. 0 while it does not. */
   #servedTerm: Term = 0;
   /**
-   * The value of lease time (the clock of the cluster), in ms, when the monotonic clock showed `#atMs`. Only valid
-   * while this node serves as the leader.
+   * The reading of the cluster's lease clock, in ms, at the local monotonic time `#atMs`. Valid only on a serving leader.
    */
   #leaseMs = 0;
   #atMs = 0;
   /**
-   * Lease time, the clock of the cluster, certainly runs until this time of the monotonic clock. After it, `#advance` has
-   * to check whether lease time has stopped.
+   * Cached result of `#stopsAtMs`. Until this monotonic time, `#advance` need not check whether the lease clock has
+   * paused.
    */
   #runsUntilMs = 0;
   /**
-   * When `check` last saw that commits make progress (monotonic clock, in ms): there was a new commit, or no entry
-   * waited for one. `#commit` is the commit index that it saw last.
+   * When `check` last found the commit index advanced or the whole log committed (monotonic clock, in ms). `#commit` is
+   * the commit index at the last check.
    */
   #progressAtMs = 0;
   #commit = 0;
   /**
-   * The highest lease time (the clock of the cluster, in ms) that a heartbeat of the leader of `#toldTerm` has carried,
-   * and the time of this node's monotonic clock at that heartbeat. This node may have been that leader.
+   * `#toldMs` is the highest reading of the lease clock in a heartbeat sent or received in the term `#toldTerm`.
+   * `#toldAtMs` is the local monotonic time of that heartbeat.
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * Whether the leader must propose a clock command before any other command. A clock command sets how far wall time is
-   * ahead of lease time, the clock of the cluster. One is due when this node begins to serve as the leader, and after
-   * lease time has stopped for a while.
+   * Whether the leader must propose a new offset between the lease clock and wall time before any other command. Set
+   * after an election and after a pause of the lease clock, because wall time has run on meanwhile.
    */
   #isOffsetDue = false;
-  /**
-   * How far wall time is ahead of lease time (the clock of the cluster), in ms, according to the last command that has
-   * set this difference.
-   */
+  /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
-  /**
-   * The lease time (the clock of the cluster, in ms) in the last command of this leader. 0 before its first command.
-   */
+  /** The timestamp of this leader's last command, in ms on the cluster's lease clock. 0 before its first command. */
   #stampedMs = 0;
   /** The voters that have answered in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
@@ -120,7 +116,7 @@ export class ClusterTime {
     this.#options = options;
   }
 
-  /** The present lease time (the clock of the cluster) in ms, as far as this node knows. Clients get this value. */
+  /** This node's estimate of the current time on the cluster's lease clock, in ms. Clients get this value. */
   get leaseMs(): number {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
@@ -131,8 +127,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the time (monotonic clock, in ms) at which this leader last heard a quorum. Example: a leader has heard the
-   * two other voters at 5 and at 9. The result is 9, because the leader itself counts too.
+   * Returns the latest time (monotonic clock, in ms) since which a quorum, including this leader, has replied. Example:
+   * of three voters, the other two last replied at 5 and at 9. The result is 9.
    */
   quorumAtMs(nowMs = this.#options.clock.monotonicMs()): number {
     const { raft, nodeId } = this.#options;
@@ -142,8 +138,8 @@ export class ClusterTime {
   }
 
   /**
-   * Whether `timeMs` is more than `byMs` ahead of lease time, the clock of the cluster. This is called often, so it
-   * first compares with the lease time in the last command. Usually it then need not read the clock.
+   * Whether `timeMs` is more than `byMs` ahead of the cluster's lease clock. Compares with the last command's timestamp
+   * first, which usually saves reading the clock.
    */
   isAhead(timeMs: number, byMs: number): boolean {
     return timeMs > this.#stampedMs + byMs && timeMs > this.leaseMs + byMs;
@@ -155,8 +151,8 @@ export class ClusterTime {
   }
 
   /**
-   * Writes the time into a message that is about to leave. Heartbeats carry lease time, the clock of the cluster. Votes
-   * and heartbeat replies carry the wall clock of this node.
+   * Sets `timeMs` of an outgoing message: the cluster's lease clock in a heartbeat, and this node's wall clock in a reply
+   * to a heartbeat or to a vote request.
    */
   stamp(message: Message): void {
     if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
@@ -165,15 +161,15 @@ export class ClusterTime {
   }
 
   /**
-   * Notes the time in a message that the Raft core has accepted. The leader sends lease time, the clock of the cluster.
-   * A voter sends the time of its wall clock. Also notes when each voter was last heard.
+   * Records the timestamp of a received Raft message: the lease clock from a leader, or the wall clock from a voter. Also
+   * records when each voter last replied.
    */
   heard(message: Message): void {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;
-    // A leader that was cut off may have told a later time than its successor continues from. If this node led next and
-    // began at that time, the leases that the successor has renewed would end early.
+    // There is a new leader: forget the old leader's lease clock, which may have run ahead during a partition. If this
+    // node later led and resumed from that value, leases would expire early.
     if (raft.leader === from && term > this.#toldTerm) {
       this.#toldTerm = term;
       this.#toldMs = 0;
@@ -190,9 +186,8 @@ export class ClusterTime {
   }
 
   /**
-   * Call this before each command that the leader proposes. If a clock command is due, this proposes it first. Returns
-   * false when no command may be proposed now: the clock command is not possible yet, or this node does not serve as
-   * the leader.
+   * Call before proposing a command. Updates the lease clock, and proposes a new wall-time offset if one is due. Returns
+   * false if no command may be proposed now: this node is not a serving leader, or the offset could not be proposed yet.
    */
   prepare(): boolean {
     this.#follow(this.#options.clock.monotonicMs());
@@ -201,16 +196,13 @@ export class ClusterTime {
     return !this.#isOffsetDue;
   }
 
-  /**
-   * Returns the lease time (the clock of the cluster) for the next command. Call `prepare` first, because it brings
-   * lease time up to date.
-   */
+  /** Returns the timestamp for the next command, in ms on the lease clock, and records it as used. Call `prepare` first. */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);
     return this.#stampedMs;
   }
 
-  /** The lease time that the next command would carry, in ms. Call `prepare` first. */
+  /** The timestamp that the next command would get, in ms on the cluster's lease clock. Call `prepare` first. */
   get preparedMs(): number {
     return Math.floor(this.#leaseMs);
   }
@@ -221,8 +213,8 @@ export class ClusterTime {
   }
 
   /**
-   * Does the regular work of the leader. Stops lease time, the clock of the cluster, while the leader cannot commit.
-   * Writes lease time into an idle log. Corrects wall time when it is wrong. Called several times a second.
+   * Called several times a second; acts only on the leader. Tracks whether commits make progress. Proposes a `clock`
+   * command when the log has been idle for long, or when the cluster's wall time has drifted.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -239,8 +231,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the lease time for a heartbeat. A leader that does not serve yet tells the time from which it will continue.
-   * It must not add the time of the election, because a follower may continue from this heartbeat.
+   * Returns the reading of the lease clock to send in a heartbeat. A new leader that does not serve yet sends the last
+   * known reading unchanged: the clock must not advance during an election, and a follower may resume from this value.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -294,8 +286,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns when lease time, the clock of the cluster, stops if the leader hears no voter and commits nothing from now
-   * on. The result is a time of the monotonic clock, in ms.
+   * Returns the monotonic time, in ms, at which the lease clock will pause unless the leader gets more replies and
+   * commits.
    */
   #stopsAtMs(nowMs: number): number {
     return Math.min(this.quorumAtMs(nowMs), this.#progressAtMs) + this.#options.electionMs;
@@ -303,9 +295,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // Lease time, the clock of the cluster, stops while the leader hears no quorum. This message may end such a
-    // silence. Therefore lease time is brought up to date before the message is noted. Otherwise it would also have run
-    // during the silence.
+    // The lease clock pauses while no quorum replies. Update it before recording this reply, or a pause that the reply
+    // ends would be counted as running time.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -321,10 +312,7 @@ export class ClusterTime {
     }
   }
 
-  /**
-   * Returns what the wall clock of a voter shows now, computed from its last message. Returns undefined when the voter
-   * has not told its wall clock in this term.
-   */
+  /** Estimates a voter's current wall clock from its last report. Returns undefined if it has sent none in this term. */
   #wallOf(id: NodeId, nowMs: number): number | undefined {
     if (id === this.#options.nodeId) return this.#ownWallMs;
     const voter = this.#heardTerm === this.#servedTerm ? this.#voters.get(id) : undefined;
@@ -332,8 +320,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the median of how far the wall clocks of the voters are ahead of lease time, the clock of the cluster.
-   * Returns the present value, `#offsetMs`, while fewer voters than a quorum have told their wall clocks.
+   * Returns the median, over the voters, of wall clock minus lease clock. Returns `#offsetMs` unchanged until a quorum
+   * has reported its wall clocks.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

@@ -26,8 +26,8 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * A node keeps the hashes for at most this many log indexes, and drops the lowest index first. So the state of a node
- * that applies entries much later than the others is not compared until it has caught up.
+ * State hashes are kept for at most this many log indexes; the oldest are dropped. A node that lags further behind is not
+ * checked for corruption until it has caught up.
  */
 const checkpointsMax = 64;
 
@@ -42,7 +42,10 @@ export class CorruptionCheck {
     this.#options = options;
   }
 
-  /** Notes the hash of this node's state after entry `index`, and sends it to the other nodes. */
+  /**
+   * Called with the state hash after each applied entry. Every `everyEntries` entries, sends the hash to the peers and
+   * compares it with theirs.
+   */
   applied(index: Index, hash: number): void {
     const { everyEntries, nodeId, tell } = this.#options;
     if (everyEntries === 0 || index % everyEntries !== 0) return;
@@ -61,8 +64,7 @@ export class CorruptionCheck {
   heard(from: NodeId, reader: ByteReader): void {
     const [index, hash] = [reader.varint(), reader.u32()];
     reader.end();
-    // Only the hashes of voters are compared. The number of kept hashes is limited, and hashes of other nodes would
-    // only take the place of those of voters.
+    // Ignore non-voters. Their hashes are never compared, and could evict those of voters from `#hashes`.
     if (!isVoter(this.#options.configuration(), from)) return;
     this.#note(index, from, hash);
     this.#compare(index);

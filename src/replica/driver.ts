@@ -20,23 +20,17 @@ import type { Persister } from "../raftlog/persister.ts";
 import { entryOverheadBytes } from "../raftlog/records.ts";
 import type { LogCompaction } from "./log-compaction.ts";
 
-/**
- * The functions that the driver calls. `turnBegins` and `turnEnds` may call the driver, for example to propose
- * commands.
- */
+/** The callbacks of `Driver`. `turnBegins` and `turnEnds` may call back into the driver, for example to propose commands. */
 export interface DriverOwner {
   /** Sends a message now. Returns false when that is not possible. */
   send(message: Message): boolean;
-  /** The command of this entry was applied. */
+  /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /**
-   * This node has applied enough entries to answer some reads. `context` is the number that the caller of `readIndex`
-   * gave to these reads.
-   */
+  /** Called when the reads registered by `readIndex(context)` may be answered: their read index is confirmed and applied. */
   readable(context: number): void;
   /**
-   * Committed entries have waited for `forMs` milliseconds, because the worker of the store has done nothing in that
-   * time. `storeRecovered` is called when they no longer wait, or when the worker does something again.
+   * Called when committed entries could not be applied for `forMs` ms, because the store's background worker has made no
+   * progress. `storeRecovered` is called when the stall is over.
    */
   storeStalled(forMs: number): void;
   storeRecovered(): void;
@@ -58,9 +52,7 @@ export interface DriverOwner {
    * this turn can still be proposed.
    */
   turnBegins(): void;
-  /**
-   * The driver has called `send` for all messages of this turn of the event loop. The connections may send them now.
-   */
+  /** Called after the last `send` of this turn of the event loop. The owner should flush its connections now. */
   messagesSent(): void;
   /** The driver has finished its work in this turn of the event loop. The replies to clients may be sent now. */
   turnEnds(): void;
@@ -77,16 +69,15 @@ export interface DriverOptions {
   readonly compaction: LogCompaction;
   readonly tickMs: number;
   /**
-   * After this many bytes of log entries the store writes a run (a sorted file), even if its memtable is not full. Some
-   * commands take no memory in the store, such as deletes of missing keys. They alone would never fill the memtable,
-   * and the log with them could never be dropped.
+   * The memtable is flushed after this many bytes of applied entries, even if it is not full. Otherwise commands that
+   * store nothing, such as deletes of missing keys, would grow the log without ever allowing its compaction.
    */
   readonly unsealedBytesMax: number;
 }
 
 /**
- * The driver applies entries only for a short time in each turn of the event loop. It looks at the clock after at most
- * this many bytes of entries.
+ * Entries are applied in slices of at most this many bytes. Between slices the driver checks its time budget,
+ * `applyTurnMs`.
  */
 const applySliceBytesMax = 128 * 1024;
 /**
@@ -95,27 +86,25 @@ const applySliceBytesMax = 128 * 1024;
  */
 const applyTurnMs = 4;
 /**
- * The sessions of clients (the numbered writes of each client) must be written to the store before the memtable is
- * sealed, which means that it takes no more writes. After about this many sessions the driver looks at the clock, so
- * that it does not hold up the event loop.
+ * Changed client sessions are saved to the store before a memtable flush, in slices of about this many, so that the event
+ * loop is not blocked for long.
  */
 const saveSliceSessions = 512;
 /**
- * Replaces `applySliceBytesMax` while sessions (the numbered writes of each client) are being written to the store. It
- * is lower, because each applied entry may change one more session, which must then be written, too.
+ * Replaces `applySliceBytesMax` while client sessions are being saved for a memtable flush. It is lower, because each
+ * applied entry may add one more session to save.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
- * Bytes of entries that may be applied in one tick (one period of the driver's timer) when `LevelDB.pressure` is just
- * above 0. The pressure says how far the store is behind with its work. The limit falls to 0 as the pressure rises to
- * 1.
+ * Throttles applying while the store's background work lags. At most this many bytes of entries are applied per tick,
+ * scaled down to 0 as `LevelDB.pressure` rises to 1.
  */
 const pressedTickBytesMax = 512 * 1024;
 /** A warning is logged when the store has hung for this many milliseconds. */
 const hangReportMs = 1_000;
 /**
- * Every `writeRateTicks` ticks the store is told whether at most `fewEntriesMax` entries were applied in that time. If
- * so, the store merges more files, which frees disk space.
+ * The store is considered idle if at most `fewEntriesMax` entries were applied in `writeRateTicks` ticks. An idle store
+ * merges more files to free disk space.
  */
 const writeRateTicks = 200;
 const fewEntriesMax = 200;
@@ -142,7 +131,7 @@ export class Driver {
    */
   #taken: readonly Entry[] = [];
   #next = 0;
-  /** Whether the entry at `#next` is a long command that the state machine has begun, but not finished. */
+  /** Whether the entry at `#next` is only partly applied. A command with much work is applied in several steps. */
   #isUnfinished = false;
   /** The last entry that the state machine has applied. */
   #appliedIndex: number;
@@ -161,14 +150,11 @@ export class Driver {
   /** While this is true, a snapshot is replacing the state, and no entry may be applied. */
   #isInstalling = false;
   /**
-   * The last entry whose effects are in a run (a sorted part of the store on disk), or in a sealed memtable that
-   * becomes a run.
+   * The index of the last entry whose effects are in the store's files, or in an immutable memtable that is being
+   * flushed.
    */
   #sealedIndex: number;
-  /**
-   * Whether `sealUpTo` has asked to seal the memtable (then the store writes it to disk), and that has not happened
-   * yet.
-   */
+  /** Whether `sealUpTo` has requested a memtable flush that has not started yet. */
   #isSealAsked = false;
   /** Bytes of the applied entries whose effects are only in the present memtable. */
   #unsealedBytes = 0;
@@ -177,12 +163,12 @@ export class Driver {
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * Whether committed entries had to wait for the store since the last tick, and how many pieces of work the worker of
-   * the store had finished at that tick.
+   * Used to detect a stalled store. `#hasWaited`: the store has blocked applying since the last tick. `#workerSlices`:
+   * the progress counter of its background worker at that tick.
    */
   #hasWaited = false;
   #workerSlices = 0;
-  /** The number of ticks in a row in which entries had to wait and the worker of the store did nothing. */
+  /** The number of consecutive ticks in which the store blocked applying and its background worker made no progress. */
   #heldUpTicks = 0;
   /** Ticks since the last report of the write rate to the store, and the last applied entry at that moment. */
   #writeRateTicks = 0;
@@ -210,10 +196,7 @@ export class Driver {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term;
   }
 
-  /**
-   * Gives the message to the core. If no correct member can have sent it, the core ignores it, and this returns the
-   * reason.
-   */
+  /** Passes a received message to Raft. Returns the reason if Raft rejects it as one that no correct member can send. */
   step(message: Message): string | undefined {
     if (this.#isStopped) return undefined;
     let problem: string | undefined;
@@ -230,8 +213,8 @@ export class Driver {
   }
 
   /**
-   * Proposes another configuration. `data` holds it in encoded form. A refused proposal does not make the driver run
-   * again. So a caller may repeat it at the end of each turn of the event loop without an endless loop.
+   * Proposes the encoded configuration `data`. Only success schedules another run of the driver, so retrying from
+   * `turnEnds` causes no busy loop.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);
@@ -248,10 +231,7 @@ export class Driver {
     this.#raft.reportGone(id);
   }
 
-  /**
-   * Makes the store write the effects of all entries up to `index` to a run as soon as possible, without blocking the
-   * event loop.
-   */
+  /** Requests a background flush of the memtable, unless the entries up to `index` are already flushed or being flushed. */
   sealUpTo(index: Index): void {
     if (this.#isInstalling || this.#sealedIndex >= index) return;
     this.#isSealAsked = true;
@@ -272,18 +252,15 @@ export class Driver {
     return true;
   }
 
-  /**
-   * Ends the pause that `beginInstall` has started. Called when the snapshot was damaged. The state has not changed.
-   */
+  /** Resumes applying entries after `beginInstall`, when the snapshot turned out to be damaged. The state is unchanged. */
   abandonInstall(): void {
     this.#isInstalling = false;
     this.schedule();
   }
 
   /**
-   * Ends the pause that `beginInstall` has started, and goes on from the state of the snapshot. Called when the store
-   * holds this state durably. The file MANIFEST of the store then says that the log begins after the last entry in this
-   * state.
+   * Call after `beginInstall`, when the store holds the snapshot durably. Reloads the state machine, reports the snapshot
+   * to Raft, and resumes applying entries.
    */
   installed(configuration: Configuration): void {
     const { store, machine } = this.#options;
@@ -326,9 +303,8 @@ export class Driver {
   }
 
   /**
-   * The last moment (monotonic clock, in ms) at which this process has certainly worked. This is the present moment,
-   * unless the next tick is late. Then the process may have stood still since the last tick, and messages may have
-   * waited for as long.
+   * The last time (monotonic clock, in ms) at which this process is known not to have been suspended. Normally this is
+   * now. If the tick timer is overdue, it is the time of the last tick.
    */
   get workedAtMs(): number {
     const { clock, tickMs } = this.#options;
@@ -392,12 +368,11 @@ export class Driver {
   }
 
   /**
-   * Tells the core whether the store hangs, because a node whose store hangs must not lead. A store that is only slow
-   * does not count.
+   * Reports to Raft whether the store is stalled, because such a node must not lead. A slow store that still makes
+   * progress is not stalled.
    */
   #checkStore(): void {
-    // Two late ticks can follow each other at once. Then no entry could be applied in between, which does not mean that
-    // the store hangs.
+    // Two late ticks can run back to back, with no attempt to apply entries in between. Skip the check then.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -418,7 +393,7 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Tells the store from time to time whether there are few writes. */
+  /** Every `writeRateTicks` ticks, reports to the store whether it is nearly idle, so that it can merge more files. */
   #reportWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
@@ -428,10 +403,8 @@ export class Driver {
   }
 
   /**
-   * Writes the sessions of clients (the numbered writes of each client) to the store, and then seals the memtable.
-   * After that, the file MANIFEST will say that the store has the effects of all applied entries. The sessions are such
-   * effects, so they must be there, too. One call writes at most `sessionsMax` sessions. Returns whether all were
-   * written and the memtable was sealed.
+   * Saves up to `sessionsMax` changed client sessions, and returns false if more remain. Otherwise starts a memtable
+   * flush and returns true. Sessions come first because the flush must hold all effects of the applied entries.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#options.machine.save(sessionsMax)) return false;
@@ -487,7 +460,7 @@ export class Driver {
   }
 
   /**
-   * Applies committed entries for some milliseconds, and seals the memtable when that is due. Returns false when work
+   * Applies committed entries for some milliseconds, and starts a memtable flush when one is due. Returns false when work
    * is left for the next turn of the event loop.
    */
   #applyCommitted(): boolean {
@@ -497,14 +470,12 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // A session is the numbered writes of one client. The last round of this loop applied `appliedCount` entries,
-        // and each changed at most one session. More sessions than that are written now, so the number of unwritten
-        // sessions falls in each round.
+        // Each entry applied in the previous iteration may have changed one client session. Save more sessions than that,
+        // so that the number of unsaved ones shrinks.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // A full memtable may make this limit 0. The seal above may have replaced the full memtable by an empty one.
-      // Therefore the limit is computed after the seal.
+      // Compute the limit after `#sealStore`: a full memtable can make it 0, and sealing replaces that memtable.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);
@@ -522,13 +493,13 @@ export class Driver {
     if (this.#isInstalling) return 0;
     const { pressure } = this.#options.store;
     if (pressure === 0) return Number.POSITIVE_INFINITY;
-    // The log uses this number as a number of bytes to read, so it must be whole.
+    // Round down: the result is used as a byte count for reading the log.
     return Math.max(0, Math.floor((1 - pressure) * pressedTickBytesMax) - this.#pressedBytes);
   }
 
   /**
-   * Applies entries of at most `bytesMax` bytes, and returns how many entries those were. Stops earlier at a long
-   * command that is not finished yet. The next call goes on with it.
+   * Applies up to `bytesMax` bytes of committed entries, and returns how many entries it finished. Stops early at a
+   * command that needs more steps; the next call resumes it.
    */
   #applySome(bytesMax: number): number {
     if (this.#taken.length === 0) this.#taken = this.#raft.takeCommitted(bytesMax);
@@ -542,7 +513,7 @@ export class Driver {
     return count;
   }
 
-  /** Applies an entry. Returns false when its command is long and not finished yet. The next call goes on with it. */
+  /** Applies an entry. Returns false if its command needs more steps: then call again with the same entry. */
   #apply(entry: Entry): boolean {
     const { machine } = this.#options;
     const { kind, index, data } = entry;

@@ -6,8 +6,8 @@ import { commandBytesMax, membersMax } from "./replica-limits.ts";
 
 /**
  * Throws a DecodeError if an entry of the message could be stored but not applied. Such an entry in the log would stop
- * this node at each start. So all entries of a peer are checked before they enter the log. `level` is the highest level
- * (set of commands and formats) that this node supports.
+ * this node at each start. So all entries of a peer are checked before they enter the log. `level` is the highest feature
+ * level that this node supports.
  */
 export function checkEntries(message: Message, level: number): void {
   if (message.kind !== "append-entries") return;

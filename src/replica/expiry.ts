@@ -5,11 +5,11 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
 
-/** A command `expire` looks at this many leases and keys, unless there is a backlog. That takes about a millisecond. */
+/** Without a backlog, one `expire` command processes at most this many leases and keys. That takes about a millisecond. */
 const usualCount = 256;
 /**
- * With a backlog, a command looks at this many leases and keys for each millisecond since the command before. So the speed
- * of expiry does not depend on how long the disks take for a commit.
+ * With a backlog of expired leases and keys, an `expire` command may process this many per millisecond since the previous
+ * one. This keeps the rate of expiry independent of commit latency.
  */
 const backlogCountPerMs = 80;
 
@@ -20,23 +20,27 @@ export interface ExpiryOptions {
 }
 
 /**
- * Proposes the command `expire` when a lease or a key is due. Only a leader does this. The command names no lease and no
- * key: the state machine finds them at the command's place in the log. So a late or needless command ends nothing early.
+ * On the leader, proposes an `expire` command when a lease or a key has reached its deadline. The command lists neither:
+ * the state machine decides what has expired when it applies the command. So a late or redundant one removes nothing
+ * early.
  */
 export class Expiry {
   readonly #options: ExpiryOptions;
-  /** The log indexes of the commands that this leader has proposed and not yet applied, in order. */
+  /** The log indexes of the `expire` commands that this leader has proposed and not yet applied, in order. */
   #pending: number[] = [];
-  /** The lease time of the last command, in ms. */
+  /** When this leader last tried to propose an `expire` command, in ms on the cluster's lease clock. */
   #proposedMs = 0;
-  /** Whether the last applied command has left due leases or keys. Then only one command is under way at a time. */
+  /** Whether the last `expire` command left expired leases or keys behind. While true, only one is in flight at a time. */
   #hasBacklog = false;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
   }
 
-  /** Called in each turn of the event loop in which the driver runs, so at least once in each of its ticks. */
+  /**
+   * Proposes an `expire` command if one is due and none is pending. Called on each run of the driver, at least once a
+   * tick.
+   */
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
@@ -44,8 +48,8 @@ export class Expiry {
   }
 
   /**
-   * Call this after `ClusterTime.prepare` and before a client's command is proposed. Then that command finds no lease and no
-   * key whose time is over, unless too many are due at once.
+   * Proposes an `expire` command if a deadline has passed. Call after `ClusterTime.prepare` and before proposing a
+   * client's command, so that this command sees no expired lease or key (unless there is a backlog).
    */
   proposeIfDue(): void {
     const { machine, driver, time } = this.#options;
@@ -56,12 +60,15 @@ export class Expiry {
     if (passedMs === 0 || (this.#hasBacklog && this.#pending.length > 0)) return;
     const count = this.#hasBacklog ? Math.min(passedMs * backlogCountPerMs, expireCountMax) : usualCount;
     const started = driver.start(expireCommand(time.nextStampMs(), preparedWallMs, count));
-    // Also after a refusal, so that the next turn does not try again at once.
+    // Record the attempt even if Raft refused it, so that it is not retried within the same millisecond.
     this.#proposedMs = preparedMs;
     if (started.ok) this.#pending.push(started.index);
   }
 
-  /** Called with the result of each applied command. */
+  /**
+   * Called for each applied command. If it is a pending `expire` command, reads from its result whether a backlog
+   * remains.
+   */
   applied(index: number, result: Result): void {
     if (this.#pending.length === 0 || index < this.#pending[0]!) return;
     this.#pending.shift();

@@ -12,9 +12,9 @@ export interface FreshnessOptions {
   /** Whether this node leads and serves requests. */
   readonly isReady: () => boolean;
   readonly appliedIndex: () => Index;
-  /** Returns the time (monotonic clock, in ms) at which this leader last heard a quorum. */
+  /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
-  /** Returns the last time (same clock) at which this process was certainly not paused. */
+  /** Returns the last time (monotonic clock, in ms) at which this process was certainly not paused. */
   readonly workedAtMs: () => number;
 }
 
@@ -28,7 +28,7 @@ export interface FreshnessOptions {
  */
 export class Freshness {
   readonly #options: FreshnessOptions;
-  /** The highest index that a leader has called committed. */
+  /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs: number | undefined;
@@ -50,7 +50,7 @@ export class Freshness {
     return this.#freshAtMs === undefined ? "unknown" : nowMs - this.#freshAtMs;
   }
 
-  /** Called when this node has lost the leadership. Its state was up to date when it last heard a quorum. */
+  /** Called when this node has lost the leadership. Its state was up to date when it last had replies from a quorum. */
   lostLeadership(): void {
     this.#freshAtMs = Math.max(this.#freshAtMs ?? Number.NEGATIVE_INFINITY, this.#ledAtMs);
     this.#next = undefined;
@@ -59,21 +59,20 @@ export class Freshness {
   /** Notes how far the log is committed. Called for each message of the leader that the core has accepted. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // A heartbeat has the commit index 0 while the leader knows of no entry that this node has acknowledged, or has
-    // committed nothing in its term. Such a heartbeat does not show how far the log is committed. In other heartbeats,
-    // `held` can be higher than `commit`: it is the last committed entry on the leader's own disk.
+    // Skip heartbeats with `commit` 0: the leader has no acknowledgement from this node yet, or has committed nothing in
+    // its term. `held`, the last committed entry on the leader's disk, can be higher than `commit`.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // `#next` may still hold an earlier heartbeat, whose commit index this node has not applied yet. It stays there,
-    // because its index is usually lower, and this node reaches it first.
+    // If an earlier heartbeat still waits for its commit index to be applied, keep it: this node reaches that index
+    // first.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * The time when this leader last heard a quorum. If the answers may have waited during a pause of this process, it is
-   * the time before the pause.
+   * When this leader last had replies from a quorum. If the process was just suspended, the replies may be old, so the
+   * time before the suspension is used.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -12,8 +12,8 @@ export interface LogCompactionOptions {
    */
   readonly limits: Pick<Limits, "logTailEntries" | "logTailBytes">;
   /**
-   * The log must keep all entries after this index. A member that fetches the state up to there needs them next.
-   * Returns Infinity when no entry must be kept for this reason.
+   * Returns the index of the oldest snapshot that a member is fetching, or Infinity. The entries after it must stay in
+   * the log, because that member needs them next.
    */
   readonly heldIndex: () => Index;
 }

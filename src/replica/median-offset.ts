@@ -2,9 +2,8 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns how far the wall clocks of the voters are ahead of lease time, the clock of the cluster: the median of all
- * voters, `incoming` and `outgoing`. A voter whose clock is unknown counts with the present offset, `presentMs`. When
- * the number of voters is even, the result is the middle value that is nearer to `presentMs`.
+ * Returns the median of the voters' clock offsets (wall clock minus the cluster's lease clock). The current offset,
+ * `presentMs`, stands in for unknown ones. Of two middle values, the one nearer to `presentMs` is returned.
  */
 export function medianOffset(
   configuration: Configuration,

@@ -11,9 +11,8 @@ export const windowBytesMax = 4 * 1024 * 1024;
  */
 export const commandBytesMax = frameBodyBytesMax - 4096;
 /**
- * A session is the numbered writes of one client. The client says when the session began, in lease time (the clock of the
- * cluster). This time may be ahead of lease time by at most this many milliseconds. Reason: while there is no leader,
- * lease time pauses, but the client's clock goes on.
+ * How far the start time that a client reports for its session may be ahead of the cluster's lease clock, in ms. It can
+ * be ahead because the lease clock pauses while there is no leader, and the client's clock does not.
  */
 export const bornAheadMsMax = 60_000;
 /**

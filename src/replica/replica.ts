@@ -42,8 +42,8 @@ import { decodeMessage } from "./peers/raft-messages.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * The store writes its memtable to a file when the memtable is full. It does so earlier when the log has grown by this many
- * times the size of a full memtable, because some commands fill the log but not the memtable.
+ * The memtable is flushed at the latest when the log has grown by this many times the memtable's maximum size. Some
+ * commands grow the log but not the memtable, and only flushed entries can be dropped from the log.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -74,8 +74,7 @@ export interface AcceptedConnections extends AcceptedPeers {
    */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /**
-   * Returns the highest level (set of commands and formats) that the process supports, or undefined when the process
-   * has not dialled this node.
+   * Returns the highest feature level that the process supports, or undefined when the process has not dialled this node.
    */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
 }
@@ -84,10 +83,7 @@ export interface AcceptedConnections extends AcceptedPeers {
 export interface ReplicaServices {
   /** The command of this entry was applied, with this result. */
   applied(id: EntryId, result: Result): void;
-  /**
-   * This node has applied enough entries to answer some reads. `context` is the number that the caller of
-   * `Driver.readIndex` gave to these reads.
-   */
+  /** Called when the reads registered by `Driver.readIndex(context)` may be answered: their read index is applied. */
   readable(context: number): void;
   turnBegins(): void;
   /** The driver has finished its work in this turn of the event loop. Replies may be sent now. */
@@ -99,8 +95,8 @@ export interface ReplicaServices {
    */
   membersChanged(removed: readonly NodeId[]): void;
   /**
-   * The log must keep all entries after this index. A member that fetches the state up to there needs them next.
-   * Infinity when no entry must be kept for this reason.
+   * The index of the oldest snapshot that a member is fetching, or Infinity. The entries after it must stay in the log,
+   * because that member needs them next.
    */
   readonly heldIndex: Index;
 }
@@ -108,7 +104,7 @@ export interface ReplicaServices {
 export interface ReplicaOptions {
   readonly env: Env;
   readonly config: ServerConfig;
-  /** The highest level (set of commands and formats) that this server supports. */
+  /** The highest feature level that this server supports. */
   readonly level: number;
   readonly identity: Identity;
   readonly folder: DataFolder;
@@ -150,8 +146,8 @@ export class Replica {
   #isRemoved = false;
 
   /**
-   * Opens the store and the log. Throws a KvraftError when they are damaged, or do not belong together. The log may
-   * stay open then, until `folder` is closed.
+   * Opens the store and the log. Throws a KvraftError when they are damaged, or do not belong together. After such an
+   * error the caller must close `folder`, which closes the log.
    */
   constructor(options: ReplicaOptions) {
     const { env, config, identity, folder } = options;
@@ -196,8 +192,7 @@ export class Replica {
   get leaderAddress(): string {
     const { leader } = this.raft;
     if (leader !== undefined || !this.#isRemoved) return this.members.addressOf(leader);
-    // A removed node does not hear who leads. So this returns the address of any voter, because a voter knows the
-    // leader.
+    // A removed node no longer learns who leads. Return any voter, which can redirect the client to the leader.
     return this.members.addressOf(this.members.inForce.list.find(({ role }) => role === "voter")?.nodeId);
   }
 
@@ -224,10 +219,7 @@ export class Replica {
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
-  /**
-   * Returns the `host:port` at which other members can dial a node. The process whose votes count as those of the node
-   * has announced it when it dialled this node.
-   */
+  /** Returns the `host:port` for other members that a peer's current process announced when it dialled this node. */
   readonly announcedAddress = (id: NodeId) =>
     this.#options.accepted.addressOf(id, this.boots.admittedBoot(id) ?? "");
 
@@ -237,8 +229,8 @@ export class Replica {
    */
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
-    // Wrong hashes can end this node for good. Any process can dial this node and say that it is a member. It cannot
-    // answer at the address of a member, so only hashes from there are believed.
+    // Forged state hashes could make this node mark its folder as corrupt. Anyone can connect and claim to be a member,
+    // so accept hashes only on connections that this node has dialled.
     if (frame.method === method.stateHash && side === "accepted")
       throw new DecodeError("a hash is believed only where this node has dialled");
     if (!this.boots.isAdmitted(from, bootId)) return;
@@ -266,8 +258,8 @@ export class Replica {
   };
 
   /**
-   * Hands the leadership over before an orderly end, so that clients need not wait for an election. Resolves when another
-   * node leads, when there is nobody to hand it to, or after a second.
+   * Hands the leadership over before a clean shutdown, so that clients need not wait for an election. Resolves when
+   * another node leads, when there is nobody to hand it to, or after a second.
    */
   async handOver(): Promise<void> {
     const { clock } = this.#options.env;
@@ -277,10 +269,7 @@ export class Replica {
       await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
-  /**
-   * Ends the replica, and stores the applied state durably. Throws a KvraftError when the state cannot be stored. The
-   * replica has ended then, too.
-   */
+  /** Stops the replica and flushes the applied state to disk. Throws a KvraftError if the flush fails, but stops anyway. */
   stop(): void {
     this.#halt();
     try {
@@ -290,7 +279,7 @@ export class Replica {
     }
   }
 
-  /** Ends the replica after a fault, without storing the applied state. */
+  /** Stops the replica after a fault, without storing the applied state. */
   abandon(): void {
     this.#halt();
     this.store.close();
@@ -386,8 +375,8 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // Some messages must wait for the disk (see `maySend`). Such a message counts as sent, and `#sendLater` sends
-        // it later.
+        // `maySend` may delay a message until a disk write is done, and then passes it to `#sendLater`. Report it as
+        // sent.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
@@ -515,7 +504,7 @@ export class Replica {
       announcedAddress: this.announcedAddress,
       announcedClientAddress: (id) =>
         this.#options.accepted.clientAddressOf(id, this.boots.admittedBoot(id) ?? ""),
-      // A peer may be calling this function now, and `update` may close that peer. So `update` runs later.
+      // Defer `update`, because it may close the very `Peer` whose callback is running now.
       changed: () => env.clock.soon(() => this.peers.update(this.members.others)),
     });
   }
@@ -568,7 +557,10 @@ export class Replica {
     if (this.members.isRemoved(this.identity.nodeId)) this.#wasRemoved("the cluster's members were changed");
   }
 
-  /** Ends this node after `removedLingerMs`. Until then its last answers can still be sent. */
+  /**
+   * Called when this node learns of its removal from the cluster. Stops it after `removedLingerMs`, so that its last
+   * replies can still be sent.
+   */
   #wasRemoved(why: string): void {
     if (this.#isRemoved) return;
     this.#isRemoved = true;

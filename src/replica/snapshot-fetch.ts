@@ -32,12 +32,12 @@ export interface SnapshotFetchOptions {
     timeoutMs: number,
   ) => Promise<CallResult>;
   /**
-   * The source is the node from which this node fetches the state. When it has not answered for this many milliseconds,
-   * another node that leads now may replace it.
+   * If the sender of a snapshot has not answered for this many milliseconds, this node may fetch from a new leader
+   * instead.
    */
   readonly silentMs: number;
   readonly log: (line: string) => void;
-  /** The highest level (set of commands and formats) that this node supports. */
+  /** The highest feature level that this node supports. */
   readonly level: number;
   /**
    * Called when the offered state has a higher level (newer commands or formats) than this node supports. This node is
@@ -62,11 +62,11 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A node that answers slowly counts as silent only after this many times its slowest answer. Example: 12 s if that
- * answer took 3 s.
+ * A slow sender of a snapshot is given up for a new leader only after this many times its slowest response time. Example:
+ * after 12 s if its slowest reply took 3 s.
  */
 const slowPieces = 4;
-/** Milliseconds between two log lines about the progress. */
+/** Milliseconds between two log lines about the progress of a snapshot transfer. */
 const progressEveryMs = 5_000;
 
 /**
@@ -80,7 +80,7 @@ const progressEveryMs = 5_000;
 export class SnapshotFetch {
   readonly #options: SnapshotFetchOptions;
   #transfer: Transfer | undefined;
-  /** The node from which the last transfers failed, their number, and the end of the pause after the last one. */
+  /** Backoff after failed transfers: the sender, its number of consecutive failures, and the earliest time for a retry. */
   #failed = { from: "", count: 0, untilMs: 0 };
 
   constructor(options: SnapshotFetchOptions) {
@@ -144,11 +144,14 @@ class Transfer {
   /** `#waitUntil` sets this function. A call makes `#waitUntil` check its condition again. */
   #wake: () => void = () => {};
   #isInstalled = false;
-  /** The moment of the first request for the present piece of the state. Undefined while no request is open. */
+  /**
+   * When the pending request was first sent (monotonic clock, in ms); retries do not reset it. Undefined if none is
+   * pending.
+   */
   #askedAtMs: number | undefined;
   /** The longest time that the sender of the state has taken for an answer, in milliseconds. */
   #slowestMs = 0;
-  /** Ends the wait for the open request, with this result instead of an answer. */
+  /** Resolves the pending request with `result`, without waiting for its reply. */
   #giveUp: (result: CallResult) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
@@ -176,7 +179,7 @@ class Transfer {
     const { clock, silentMs } = this.#options;
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
-    // A sender that answers slowly gets more time. A sender that did not answer the last request does not.
+    // Extend the timeout for a slow sender, unless the last request to it has failed.
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;
@@ -184,8 +187,8 @@ class Transfer {
   }
 
   /**
-   * Resolves with the reason if the transfer failed. Otherwise resolves with undefined: the state is installed, or is
-   * not needed any more.
+   * Fetches and installs the snapshot. Resolves with the reason if that failed. Otherwise resolves with undefined: the
+   * state is installed, or is not needed any more.
    */
   async run(): Promise<string | undefined> {
     const { driver, store, log, level, tooOld } = this.#options;

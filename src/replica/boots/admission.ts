@@ -10,10 +10,7 @@ export interface AdmissionOptions {
   readonly clock: Clock;
   readonly boots: BootList;
   readonly memory: BootMemory;
-  /**
-   * This node waits at most this many milliseconds for an answer of another process. Then it goes on without the
-   * answer, or asks again.
-   */
+  /** Timeout for a question to another node's process, in ms. After it, this node retries or goes on without the answer. */
   readonly silenceMs: number;
   /**
    * Returns the newest boot of a node that a leader has written into the replicated state. A boot is one start of the
@@ -28,34 +25,31 @@ export interface AdmissionOptions {
   readonly send: (nodeId: NodeId, bootId: string, message: BootMessage) => boolean;
   readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when the admitted process of a node has probably ended, or is refused now. Its votes and acknowledgements no
-   * longer count.
+   * Called when this node stops accepting Raft messages from a peer's process, because it has probably exited or is
+   * refused now. Raft must forget the replication progress of that peer.
    */
   readonly ended: (nodeId: NodeId) => void;
-  /** Called when a process is admitted: from now on its votes and acknowledgements count as those of the node. */
+  /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
   readonly admitted: (nodeId: NodeId, boot: Boot) => void;
-  /** Called when this node refuses a process, because its data folder is a copy or was set back to an earlier state. */
+  /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
   readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
   /**
-   * Called when the member `by` says that the votes of this process do not count yet. The reason: an earlier process of
-   * this node still answers `by`.
+   * Called when the member `by` reports that it ignores this process for now, because an earlier process with the same
+   * node id still answers it.
    */
   readonly waits: (by: NodeId) => void;
   /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/**
- * A new process of a node must wait while the earlier process of that node still runs. This node asks the earlier
- * process again after this many milliseconds.
- */
+/** A peer's new process must wait until its previous process has exited. The previous one is pinged this often, in ms. */
 const askEarlierEveryMs = 250;
 /** When `Admission` remembers more nodes than this, it forgets those that are neither connected nor members. */
 const nodesMax = 256;
 
 /**
- * A process of another node that this node checks now. When it has passed all checks, it is admitted: its votes and
- * acknowledgements count as those of its node. The phases come in this order:
+ * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases,
+ * in this order:
  *
  * - `earlier`: this node waits until the earlier process of the same node has ended.
  * - `folder`: the process must prove that its data folder lists all boots (starts of the node) that this node
@@ -65,42 +59,44 @@ const nodesMax = 256;
  */
 interface Applicant {
   readonly start: ProcessStart;
-  /** The process of the same node whose votes counted before. They count again if the new process is refused. */
+  /** The peer's previous process, whose Raft messages this node accepted. It is accepted again if the new one is refused. */
   readonly earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
-  /** The time (monotonic clock, in ms) at which this node last sent a question in this phase. */
+  /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
-  /** Boots (starts of the node) that members remember. The process must still prove that its data folder lists them. */
+  /**
+   * Earlier starts of the peer that members remember, by boot id. The new process has yet to confirm that its data folder
+   * lists them.
+   */
   readonly toProve: Map<string, Boot>;
-  /** Members that were asked what they remember of the node, and have not answered yet. */
+  /** The members that have not yet replied to the `ask-member` request about this peer. */
   readonly asked: Set<NodeId>;
-  /** False while this node waits for the earlier process of the same node to answer whether it still runs. */
+  /** False while a ping to the peer's previous process (`earlier`) is unanswered. */
   hasEarlierAnswered: boolean;
   isToldToWait: boolean;
 }
 
 interface NodeProcesses {
-  /** The process whose votes and acknowledgements count as those of the node. */
+  /** The one process of this peer whose Raft messages are accepted. */
   admitted: ProcessStart | undefined;
   applicant: Applicant | undefined;
   /**
-   * A process that connected later. Its checks begin when `applicant` has passed or failed its own, or has
+   * The newest process of this peer that waits to be checked. Its turn comes when `applicant` has passed, failed or
    * disconnected.
    */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Boots (starts of the node) that this node heard of after it had admitted the process. The process must still prove
-   * that its data folder lists them.
+   * Starts of the peer that this node learned of only after it had accepted the peer's current process. That process has
+   * yet to confirm that its data folder lists them.
    */
   readonly lateProofs: Map<string, Boot>;
 }
 
 /**
- * Decides which process of each other node is admitted. Only the votes and acknowledgements of an admitted process are
- * taken as those of the node.
+ * Checks each new process of a peer before it is admitted, that is, before this node accepts its Raft messages.
  *
- * A process may run on a copy of the node's data folder, or on a folder that was set back to an earlier state. Such a
+ * A process may run on a copy of the node's data folder, or on a folder that was rolled back to an earlier state. Such a
  * folder may lack votes and log entries on which other members rely, so its process is refused. The rules are in
  * boot-rules.ts. DESIGN.md explains the steps, and why they are enough.
  */
@@ -143,8 +139,7 @@ export class Admission {
     const { applicant } = node;
     const isAsked =
       applicant?.phase === "earlier" ? node.admitted?.boot.id === id : applicant?.start.boot.id === id;
-    // This node may have asked the process a question on an earlier connection, and the question may have been lost
-    // with that connection. Therefore this node asks again.
+    // The process has reconnected. A request to it may have been lost with the old connection, so make the retry due now.
     if (applicant !== undefined && isAsked) {
       applicant.askedAtMs = Number.NEGATIVE_INFINITY;
       applicant.hasEarlierAnswered = true;
@@ -197,10 +192,7 @@ export class Admission {
     this.#schedule();
   }
 
-  /**
-   * Continues the checks of each new process that waits for time to pass or for a connection to end. Called several
-   * times a second.
-   */
+  /** Advances the pending checks of peers' new processes, including timeouts and retries. Called several times a second. */
   tick(): void {
     for (const [nodeId, node] of [...this.#nodes]) this.#advance(nodeId, node);
     if (this.#nodes.size <= nodesMax) return;
@@ -262,8 +254,8 @@ export class Admission {
   }
 
   /**
-   * Keeps the new process waiting while the earlier process of the node still answers. Either the earlier process ends
-   * soon, or the two run on copies of one folder, and a person must stop one of them.
+   * Keeps a peer's new process waiting while its previous process still answers pings. Either the previous one exits
+   * soon, or the two run on copies of one folder and the operator must stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { clock, send, isConnected, silenceMs } = this.#options;
@@ -297,9 +289,8 @@ export class Admission {
   #askFolder(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     applicant.phase = "folder";
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-    // First the votes and acknowledgements of the earlier process stop counting. Then the new process is compared with
-    // what this node remembers. In the other order, the earlier process could acknowledge one more entry in between,
-    // and the new one might lack it.
+    // Stop accepting messages from the peer's previous process before checking the new one. Otherwise the previous
+    // process could acknowledge one more entry after the check, and the new one might lack it.
     if (node.admitted !== undefined) this.#options.ended(nodeId);
     node.admitted = undefined;
     if (this.#passes(nodeId, node, applicant.start, this.remembered(nodeId), applicant.toProve))
@@ -307,8 +298,8 @@ export class Admission {
   }
 
   /**
-   * Begins the next phase if `toProve` is empty: the data folder of the process lists all boots (starts of the node)
-   * that it must. Otherwise asks the process about these boots, and asks again when no answer comes.
+   * Asks a peer's new process whether its data folder lists the earlier starts in `toProve`, with retries. Moves on to
+   * the phase `sync` when all are confirmed.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -358,14 +349,14 @@ export class Admission {
   }
 
   /**
-   * Called when the replicated state may hold a new boot (start) of a node. The admitted process of the node must then
-   * prove that its data folder lists this boot.
+   * Called when the replicated record of a peer's last start may have changed. Checks the peer's current process against
+   * that record.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // A boot with a higher number is a later start of the node. The folder of the admitted process need not list it,
-    // because this process began earlier. The later process is checked when it connects here.
+    // Skip a start that is newer than the peer's current process, whose folder cannot list it. The newer process is
+    // checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -383,8 +374,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // The admitted process may remember boots (starts) of other nodes that this node has not heard of. So this node
-    // asks it about each other node that has an admitted process, or a process in the phase `members`.
+    // The peer that was just accepted may know of starts of other nodes that this node has missed. Ask it about each node
+    // that is already accepted or is in the last phase of its check.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -393,8 +384,8 @@ export class Admission {
 
   #memberAnswered(from: NodeId, bootId: string, about: NodeId, remembered: Remembered): void {
     const node = this.#nodes.get(about);
-    // Only a process that has passed these checks itself is believed. Another process may run on a copied folder, and
-    // remember boots that this cluster has never had.
+    // Ignore the answer unless its sender is admitted. An unchecked sender may run on a copied folder, and report starts
+    // that never happened in this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
     if (applicant?.phase === "members") {

@@ -30,15 +30,15 @@ export class BootList {
   readonly #file: DiskFile;
 
   /**
-   * Creates an empty list of boots, and returns when it is durable. Does nothing when there is a list. Must not be
-   * called for a member of an existing cluster: there a missing list means that the folder has lost data.
+   * Creates an empty file `boots`, durably, unless it exists. Do not call this for a member of an existing cluster: there
+   * a missing file means that the folder has lost data.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
     replaceFile(disk, folder, fileName, header());
   }
 
-  /** Checks every record of the list, in a folder that no server uses. Throws the same errors as `begin`. */
+  /** Verifies every record of the file `boots` while no server uses the folder. Throws the same errors as `begin`. */
   static check(disk: Disk, folder: string): void {
     const path = `${folder}/${fileName}`;
     if (!disk.exists(path)) throw missing(folder, path);
@@ -58,8 +58,9 @@ export class BootList {
   }
 
   /**
-   * Appends the present start of the process, with the random id `id`. Returns when the new record is durable. Throws
-   * KvraftError: IDENTITY when there is no list, FORMAT for an unknown version, and CORRUPTION for damaged bytes.
+   * Opens the file `boots` and appends a record for this process start, with the random id `id`. Returns when the new
+   * record is durable. Throws KvraftError: IDENTITY when there is no list, FORMAT for an unknown version, and CORRUPTION
+   * for damaged bytes.
    */
   static begin(disk: Disk, folder: string, id: string): BootList {
     const path = `${folder}/${fileName}`;
@@ -76,13 +77,13 @@ export class BootList {
 
   private constructor(path: string, file: DiskFile, id: string) {
     this.#file = file;
-    // This file has one record for each start of the node. The previous process may have ended after it wrote its record and
-    // before it synced the file. This sync makes all old records durable, so a power cut can damage only the new record.
+    // The previous process may have crashed before it synced its record. Sync before appending, so that a power cut can
+    // damage only the new record.
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;
-    // A crash may have left a damaged record at the end. The new record takes its place. Nothing is lost, because no other
-    // node has heard of a process whose record was not complete.
+    // If a crash has torn the last record, overwrite it. This is safe: a process contacts no other node before its record
+    // is durable.
     if (last > 0 && readBoot(file, last) === undefined) last--;
     if (last > 0 && readBoot(file, last) === undefined) throw damaged(path, last);
     this.boot = { number: last + 1, id };

@@ -14,7 +14,7 @@
  *
  * `logBatch` is about this node's own log. Each write to the log is a batch with a number. `logBatch` is the number of
  * the last batch that was durable when the slot was written. While the node works, this number is at most a tenth of a
- * second old. A log that ends before this batch was set back, or has lost files. Version 1 had no `logBatch`.
+ * second old. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
  */
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import { replaceFile } from "../../env/replace-file.ts";
@@ -29,15 +29,15 @@ import { readBoot, writeBoot } from "./boot-messages.ts";
 /**
  * What this node remembers of one other node:
  *
- * - `boot`: the last start of its process that this node has admitted, so that its votes counted
- * - `term`: the highest term in which it has acted
+ * - `boot`: the last start of that node whose Raft messages this node has accepted
+ * - `term`: the highest term in which it has voted, campaigned, led or accepted entries
  * - `index`: it had the log up to this index on its disk, and these entries are committed
  */
 interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /** The value of `term` in the last write that has begun, and in the last write that is durable. */
+  /** `term` as of the last write of this file that has started (`writtenTerm`) and that has been synced (`durableTerm`). */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -53,7 +53,7 @@ const fileName = "admitted";
 const magic = 0x4441_564b;
 const version = 2;
 const versionOldest = 1;
-/** The size of a slot. The file has two slots, and each one is a complete copy of what this node remembers. */
+/** The file `admitted` holds two copies (slots) of its data, which are overwritten in turn. This is the size of one. */
 const slotBytes = 8192;
 /**
  * This node remembers at most this many other nodes: twice the largest number of members. They fit into `slotBytes`,
@@ -65,9 +65,8 @@ export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
   /**
-   * `#noted` counts the changes of boots (starts of other nodes) and terms in this memory since the start of the
-   * process. `#durable` says how many of them are on the disk. Changes of indexes are not counted, because nothing
-   * waits for them.
+   * `#noted` rises by 1 whenever a peer's `boot` or `term` changes. `#durable` is its value as of the last synced write,
+   * so the two differ while such a change is not on disk.
    */
   #noted = 0;
   #durable = 0;
@@ -77,17 +76,14 @@ export class BootMemory {
   #logBatch: number;
   /** Returns the number of the last durable batch (one write) of this node's log. Returns 0 until the log is open. */
   #lastBatch: () => number = () => 0;
-  /**
-   * Functions that wait for the disk. `run` is called when `#durable` has reached `noted`, the value that `#noted` had
-   * when the wait began.
-   */
+  /** Pending callbacks of `whenDurable`. Each `run` is called when `#durable` reaches its `noted`. */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
 
   /**
-   * Creates a file that remembers no node, and returns when it is durable. Does nothing when there is a file. Must not
-   * be called for a member of an existing cluster: there a missing file means that the folder has lost data.
+   * Creates an empty file `admitted`, durably, unless it exists. Do not call this for a member of an existing cluster:
+   * there a missing file means that the folder has lost data.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
@@ -135,8 +131,8 @@ export class BootMemory {
   }
 
   /**
-   * The number of a batch (one write) that this node's log has certainly held. A log that now ends before this batch
-   * was set back, or has lost files. 0 means that no such batch is known.
+   * Writes to the Raft log are numbered. This is the number of one that is known to have been durable, or 0. A log that
+   * ends before it was rolled back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
@@ -154,10 +150,7 @@ export class BootMemory {
     return this.#nodes.get(nodeId);
   }
 
-  /**
-   * Notes that this node admits this start of another node (boot): its votes count from now on. Calls `run` when the
-   * note is durable.
-   */
+  /** Records `boot` as the latest accepted start of a peer. Calls `run` when the record is durable. */
   admit(nodeId: NodeId, boot: Boot, isMember: (nodeId: NodeId) => boolean, run: () => void): void {
     this.#entry(nodeId, isMember).boot = boot;
     this.#noted++;
@@ -166,12 +159,12 @@ export class BootMemory {
   }
 
   /**
-   * Notes that the other node has acted in this term, for example has voted. Returns true when this is already durable,
-   * or when nothing is remembered of the node. Otherwise `whenDurable` tells when the term is durable.
+   * Records that a peer has reached `term`. Returns true if that is already on disk, or if the peer has no record.
+   * Otherwise returns false: use `whenDurable` to wait for the write.
    */
   noteTerm(nodeId: NodeId, term: number): boolean {
     const known = this.#nodes.get(nodeId);
-    // This node has never admitted a process of that node, and remembers nothing of it. So there is nothing to write.
+    // Nothing needs writing if the peer has no record, or if this term is already on disk.
     if (known === undefined || known.durableTerm >= term) return true;
     if (known.term >= term) return false;
     known.term = term;
@@ -191,16 +184,13 @@ export class BootMemory {
     this.#isIndexNew = true;
   }
 
-  /**
-   * Calls `run` when all starts (boots) and terms of other nodes that were noted up to now are durable. Calls it at
-   * once if they already are.
-   */
+  /** Calls `run` when all earlier changes by `admit` and `noteTerm` are on disk: at once if they already are. */
   whenDurable(run: () => void): void {
     if (this.#durable === this.#noted) run();
     else this.#waiting.push({ noted: this.#noted, run });
   }
 
-  /** Writes everything that was noted, without blocking the event loop. */
+  /** Starts a background write of the unsaved changes. Does nothing if there are none, or while a write is in progress. */
   flush(): void {
     const isNew = this.#durable !== this.#noted || this.#isIndexNew || this.#lastBatch() > this.#logBatch;
     if (this.#isWriting || !isNew || this.#isClosed) return;
@@ -226,8 +216,8 @@ export class BootMemory {
   }
 
   /**
-   * Writes the number of the last durable batch of this node's log, and returns when that is durable. Called at an
-   * orderly stop. Does nothing while another write is under way.
+   * Called at a clean shutdown. Durably records where the Raft log ends, so that the next start can detect a log that was
+   * rolled back. Does nothing while another write is in progress.
    */
   writeEnd(): void {
     if (this.#isWriting || this.#lastBatch() <= this.#logBatch) return;

@@ -6,8 +6,8 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
  */
 export interface Remembered {
   /**
-   * The last start of the node (boot) that the member has admitted, so that its votes counted. One is enough: a folder
-   * whose list holds this start also holds all starts that the member admitted before.
+   * The last start of the node that the member has accepted. Earlier ones need not be kept: a data folder that lists this
+   * start also lists those before it.
    */
   readonly admitted: Boot | undefined;
   /** The last start of the node (boot) that a leader has written into the replicated state. */
@@ -19,7 +19,7 @@ export interface Remembered {
 }
 
 export type BootProblem =
-  /** The list in the data folder of the process lacks this start of the node (boot), which a member remembers. */
+  /** A member remembers this start of the node, but the data folder of the checked process has no record of it. */
   | { readonly kind: "boot"; readonly boot: Boot }
   /**
    * The data folder of the process had a lower term or a shorter log at its start (`found`) than a member remembers of
@@ -29,8 +29,8 @@ export type BootProblem =
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Returns the rule that a process breaks, according to the numbers in its hello, the first message on a connection.
- * Returns undefined when it breaks none.
+ * Compares what a peer's process reports in its hello (`start`) with what a member remembers of that peer. Returns the
+ * mismatch that reveals a copied or rolled-back data folder, or undefined.
  *
  * The hello has the term and the log index that the process read from disk at its start. Since then the process may
  * have voted in a higher term, or acknowledged more entries. So these numbers are not compared when this very process
@@ -47,8 +47,8 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
 }
 
 /**
- * Returns the remembered boots (starts of the node) that the data folder of the process must list. The process is asked
- * for each of them.
+ * Returns the remembered starts of a peer, other than its current one. The peer must confirm that its data folder lists
+ * them.
  */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
@@ -59,8 +59,8 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
 }
 
 /**
- * Whether a list of a node's boots (starts) that ends with `own` can also hold `other`. The number of a boot is its
- * place in the list. Example: a list that ends with boot 5 can hold any boot 4, but no other boot 5.
+ * Whether a node whose latest start is `own` can have `other` in its history. Starts are numbered in order, so `other`
+ * must have a lower number or be the same start.
  */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);

@@ -29,35 +29,34 @@ export interface MemberBootsOptions {
   /** Returns `host:port` of a member, or the id of a node that is no member. */
   readonly nameOf: (nodeId: NodeId) => string;
   readonly links: ProcessLinks;
-  /** Called when a process is admitted: from now on its Raft messages count as those of the node. */
+  /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
   readonly log: (level: "warn" | "info", line: string) => void;
   readonly failed: (error: KvraftError) => void;
 }
 
 /**
- * At most this many nodes get a log line of their own. Without a limit, processes with invented node ids could fill the
- * log.
+ * The maximum size of the sets that track refusals sent and received. Without it, processes with invented node ids could
+ * fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** A refused process has this many milliseconds to read the reason before its connections are closed. */
 const hangUpAfterMs = 100;
 /**
- * The log indexes that other nodes have acknowledged are written to the file `admitted` once in this many calls of
- * `tick`. More writes would slow down the syncs of the log.
+ * The log indexes that peers have acknowledged are saved to disk every this many ticks. Saving more often would slow down
+ * the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 
 /**
- * Applies the rules about boots to the messages of this member. A boot is one start of a node's process. `Admission`
- * decides which processes are admitted, which means that their votes count. This class holds back messages until the
- * terms in them are durable, and proposes the admitted boots for the replicated state. It also stops this node when the
- * other members find that its data folder was set back.
+ * Protects Raft from members that run on a copied or rolled-back data folder and may have forgotten votes or entries.
+ * Raft messages pass through `mayStep` and `maySend`, which drop or delay them. If the other members find that this
+ * node's own folder was rolled back, this class stops the node.
  */
 export class MemberBoots {
   /**
-   * The boot of this process (number and random id of this start), and the term and last log index that were on its
-   * disk at the start. Each hello, the first message on a connection, carries them.
+   * The number and id of this process start, and the term and last log index that it found on disk. Sent in each
+   * handshake, so that peers can detect a rolled-back data folder.
    */
   readonly start: ProcessStart;
   readonly #options: MemberBootsOptions;
@@ -65,21 +64,16 @@ export class MemberBoots {
   /** Members that refuse this process, with their reasons. */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
-  /**
-   * The refused processes to which this node has already sent the reason, by the random id of each process (boot id).
-   */
+  /** The boot ids of the refused peer processes that have already been sent the reason. */
   readonly #toldProcesses = new Set<string>();
   /** Nodes that have told this process that they refuse it. */
   readonly #refusalNotices = new Set<NodeId>();
-  /** These two loggers write a limited number of lines. Otherwise any process could fill the log with false hellos. */
+  /** Rate-limited loggers for warnings and for information, so that forged handshakes cannot flood the log. */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /**
-   * The last term in which this node, as the leader, has proposed the admitted boots (starts) of the nodes for the
-   * replicated state.
-   */
+  /** The term in which `#propose` last succeeded. A leader runs it again in each new term. */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -107,8 +101,8 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Returns why a process that dials this node is refused. Returns undefined when it is not refused. Then the caller
-   * must call `met`.
+   * Returns the reason if a peer's process that connects to this node has been refused. Otherwise returns undefined, and
+   * the caller must report the connection with `met`.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -151,9 +145,8 @@ export class MemberBoots {
   }
 
   /**
-   * Called when a member that this node has dialled refuses this process. `isFinal`: the member leads, and has
-   * committed an entry in its term. The refusal of such a leader, or of a majority of the voters, stops this node, and
-   * no server may use its folder any more.
+   * Called when a peer refuses this node's data folder as copied or rolled back. The node stops and marks its folder as
+   * unusable if a majority of the voters refuses, or if `isFinal`: the peer is a leader that has committed in its term.
    */
   refusedBy(nodeId: NodeId, isFinal: boolean, text: string): void {
     const { raft, nameOf, log } = this.#options;
@@ -174,10 +167,9 @@ export class MemberBoots {
   // ---- messages ----
 
   /**
-   * Returns whether the Raft core may get the message now. Messages of a process that has not passed the checks of
-   * `Admission` are dropped. A vote, or an acceptance of entries, must wait until the file `admitted` durably holds the
-   * term of the sender. Then `later` gets the message. Without this record, this node could later admit the sender with
-   * an old data folder that lacks the vote or the entries.
+   * Returns true if a received message may go to Raft now. A message from a process that is not admitted is dropped. A
+   * granted vote or an acknowledgement of entries is delayed until the sender's term is recorded on disk, and then passed
+   * to `later`. That record exposes the sender if it restarts from an older data folder.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -198,9 +190,9 @@ export class MemberBoots {
   }
 
   /**
-   * Returns whether the message may leave now. A vote, or an acceptance of entries, must wait until the file `admitted`
-   * durably holds the term of the receiver. Then `later` gets the message. Without this record, this node could later
-   * admit the receiver with an old data folder that has forgotten this term.
+   * Returns true if a message may be sent now. A granted vote or an acknowledgement of entries is delayed until the
+   * receiver's term is recorded on disk, and then passed to `later`. That record exposes the receiver if it restarts from
+   * an older data folder.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -212,8 +204,8 @@ export class MemberBoots {
   // ---- time ----
 
   /**
-   * Notes which entries the followers have acknowledged, and checks new starts of nodes (boots) in the replicated
-   * state. Called at the end of each turn of the event loop in which the driver has worked.
+   * Called after each run of the driver. Records how far the followers have acknowledged the log. If the replicated list
+   * of node starts has changed, checks the peers against it.
    */
   turn(): void {
     const { raft, machine } = this.#options;
@@ -228,13 +220,12 @@ export class MemberBoots {
   }
 
   /**
-   * Continues the checks of new processes, proposes the last admitted starts of the nodes (boots) for the replicated
-   * state, and writes what is remembered to the disk. Called several times a second.
+   * Called several times a second. Advances the checks of peers' new processes, and saves what is known of the peers to
+   * disk. A leader also replicates the latest start of each member.
    */
   tick(): void {
     this.#admission.tick();
-    // The starts of the nodes (boots) are proposed here and not in `turn`. If `turn` proposed them, a refused proposal
-    // would make the driver run again. The driver would then call `turn` again, and so on without end.
+    // Propose on the timer, not in `turn`. Even a refused proposal schedules the driver, which calls `turn`: a busy loop.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -267,16 +258,16 @@ export class MemberBoots {
     const { links, admitted, driver, isMember } = this.#options;
     // There is no log line for a node that is no member. Any process can invent node ids, and could fill the log.
     if (isMember(nodeId)) this.#news.tell(`admitted start ${boot.number} (${boot.id}) of node ${nodeId}`);
-    // Closes connections of the earlier process that are still open. Nothing is sent on them any more, so this node
-    // might never notice that they are dead.
+    // Close any connections to the peer's previous processes. Nothing is sent on them any more, so this node might never
+    // notice that they are dead.
     links.hangUp(nodeId, (id) => id !== boot.id, "the node has started again");
     admitted(nodeId, boot.id);
     driver().schedule();
   }
 
   /**
-   * Proposes the last admitted start (boot) of each node for the replicated state. A new member has not met the earlier
-   * processes of the other nodes, and learns from this state that they existed.
+   * Proposes a command that records the latest accepted start of each member. Members that join later use this record to
+   * detect a rolled-back data folder.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;
@@ -314,8 +305,8 @@ export class MemberBoots {
   }
 
   /**
-   * Tells the refused process the reason on a connection that is already open. The process would also hear it when it
-   * dials this member, but the addresses in its folder may be too old for that.
+   * Sends a refused peer process the reason over an open connection, and then disconnects it. The peer would also get the
+   * reason by dialling this node, but its folder may hold outdated addresses.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;
@@ -327,7 +318,7 @@ export class MemberBoots {
     );
   }
 
-  /** Logs that a member refuses this process. Does nothing else, because any process can send this message. */
+  /** Logs a peer's message that it refuses this process. Takes no other action, because the message could be forged. */
   #noteRefusalNotice(by: NodeId, text: string): void {
     const { log, nameOf } = this.#options;
     if (

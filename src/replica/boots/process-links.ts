@@ -18,15 +18,15 @@ export interface AcceptedPeers {
   ) => boolean;
   readonly isAcceptedPeer: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Closes the connections that processes of a node have dialled, if `matches` returns true for the random id of the
-   * process (its boot id).
+   * Closes the incoming connections from each process of `nodeId` whose boot id satisfies `matches`. `text` is the
+   * reason.
    */
   readonly hangUp: (nodeId: NodeId, matches: (bootId: string) => boolean, text: string) => void;
 }
 
 /**
- * Sends messages to one process of another node, and closes its connections. It does not matter which side has dialled,
- * or whether the votes of the process count (see admission.ts).
+ * Reaches one specific process of a peer, identified by its boot id, over an incoming or an outgoing connection. Also
+ * works for a process whose Raft messages are not accepted (see admission.ts).
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;
@@ -50,10 +50,7 @@ export class ProcessLinks {
     return this.#peers().isDialled(nodeId, bootId) || this.#accepted.isAcceptedPeer(nodeId, bootId);
   }
 
-  /**
-   * Closes the connections with processes of a node, if `matches` returns true for the random id of the process (its
-   * boot id).
-   */
+  /** Closes the connections, in both directions, with each process of `nodeId` whose boot id satisfies `matches`. */
   hangUp(nodeId: NodeId, matches: (bootId: string) => boolean, text: string): void {
     this.#peers().hangUp(nodeId, matches, text);
     this.#accepted.hangUp(nodeId, matches, text);

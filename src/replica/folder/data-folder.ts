@@ -39,7 +39,7 @@ import { newId } from "./ids.ts";
  * - `log`: the Raft log
  * - `store`: the store
  * - `condemned`: exists only if the state was not the same as that of a majority
- * - `condemned-boots`: exists only if the folder is a copy, or was set back to an earlier state
+ * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *
  * When one of the last two files exists, no server may use the folder.
  *
@@ -47,7 +47,7 @@ import { newId } from "./ids.ts";
  */
 export class DataFolder {
   readonly identity: Identity;
-  /** The list of the node's starts (boots). It already holds the present start, durably. */
+  /** The on-disk list of this node's process starts, including the current one. */
   readonly boots: BootList;
   readonly memory: BootMemory;
   readonly #env: Env;
@@ -76,9 +76,8 @@ export class DataFolder {
   }
 
   /**
-   * Opens the Raft log, and checks every byte of it. Later calls return the same log. `applied` is the last entry whose
-   * effects the store has. Before the log writes anything, it drops old entries up to there, because a full disk may have
-   * no other free space.
+   * Opens and verifies the Raft log. Later calls return the same log. `applied` is the last entry that the store holds
+   * durably. Old entries up to it are dropped before the first write, to make room on a full disk.
    */
   openLog(owner: LogOwner, applied: Applied = { index: 0, term: 0 }): Persister {
     const { segmentBytes, logTailEntries, logTailBytes } = this.#config.limits;
@@ -103,8 +102,8 @@ export class DataFolder {
    * Writes the entries that form a cluster, and calls `done` when they are durable. They are the same on all founding
    * nodes. A repetition after a crash changes nothing.
    *
-   * The first entry holds the members. The second one raises the level of the cluster (the commands and formats that it may
-   * use) to the highest one that all founding servers support. So no client ever meets a new cluster with a lower level.
+   * The first entry holds the members. The second sets the highest feature level that all founding servers support, so
+   * that clients never see the new cluster at a lower one.
    *
    * The log begins with these entries, unless the cluster begins with the state of a backup. That state counts as
    * entry 1, and the log begins with entry 2. Then the log alone does not give the whole state, so a server that joins
@@ -132,7 +131,7 @@ export class DataFolder {
     );
   }
 
-  /** Stores the reason why no server may start on this folder again: its state is wrong, or it was set back. */
+  /** Writes a marker file with the reason `why`, which prevents any server from starting on this folder again. */
   condemn(what: Condemned, why: string): void {
     const name = what === "state" ? condemnedName : rolledBackName;
     try {
@@ -157,14 +156,14 @@ export class DataFolder {
     );
   }
 
-  /** Stores that this node, which was alone, is now a member of this cluster. */
+  /** Records in the file `identity` that this node has joined the cluster `clusterId`. Returns the new identity. */
   joined(clusterId: string): Identity {
     const identity: Identity = { ...this.identity, state: "joined", clusterId };
     writeIdentity(this.#env.disk, this.#config.dataDir, identity);
     return identity;
   }
 
-  /** Closes the files. `isInOrder`: nothing has failed, so this may first store how far the log goes. */
+  /** Closes the files. On a clean shutdown (`isInOrder`), first records where the log ends, to detect a later rollback. */
   close(isInOrder: boolean): void {
     try {
       if (isInOrder) this.memory.writeEnd();
@@ -181,13 +180,13 @@ export class DataFolder {
 
 /**
  * Why no server may use a folder any more. `state`: the state differs from that of a majority. `boots`: the folder is a
- * copy or was set back, so it may lack votes and log entries on which other members rely.
+ * copy or was rolled back, so it may lack votes and log entries on which other members rely.
  */
 export type Condemned = "state" | "boots";
 
 /**
  * Opens the folder, and makes it a new node if it is empty. `isJoining`: the server was started with `--join`. `level`:
- * the highest level (set of commands and formats) that the server supports; a backup with a higher level is refused.
+ * the highest feature level that the server supports; a backup with a higher level is refused.
  */
 export function openDataFolder(
   env: Env,
@@ -210,8 +209,8 @@ export function openDataFolder(
     const identity = isStarted(found) ? found : startPrepared(env, config, found);
     removeLeftovers(env, dataDir, identity, report);
     if (identity.state !== "formed" && identity.state !== "joined") createBoots(env.disk, dataDir);
-    // The previous process may have ended after it renamed a file and before it synced the folder. Other nodes will
-    // hear what this process has read, so a power cut must not undo the rename.
+    // The previous process may have crashed between renaming a file and syncing the folder. Sync now, so that a power cut
+    // cannot undo what this process has read and will report to its peers.
     env.disk.syncFolder(dataDir);
     return new DataFolder(env, config, identity, report);
   }
@@ -229,9 +228,9 @@ export function openDataFolder(
 }
 
 /**
- * Completes the installation of a snapshot that a crash has interrupted. The store may already have the new state,
- * while the log still has the old entries. Then the log begins anew after that state. If the store has applied later
- * entries too, the log is already new, because only the new log contains them.
+ * Completes a snapshot installation that a crash has interrupted. If the store holds the snapshot but the log still has
+ * the old entries, resets the log to begin after the snapshot. If the store has applied later entries, the log was
+ * already reset.
  */
 export function followStore(log: Persister, { logStart, applied }: LevelDB): void {
   const isLatest = logStart.index === applied.index && logStart.index >= log.firstIndex - 1;
@@ -264,15 +263,10 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
   return new KvraftError("CORRUPTION", `Cannot use "${logFolder(dataDir)}": ${why}; ${replaceNodeAdvice}`);
 }
 
-/**
- * A new cluster may begin with the state of a backup. That state counts as this log entry, so the log begins after it.
- */
+/** The index and term given to the state of a restored backup. The log of the new cluster begins after this entry. */
 export const restoredEntry: Applied = { index: 1, term: 1 };
 
-/**
- * Returns the level with which a cluster of these founding members begins. The level says which commands and formats the
- * cluster may use.
- */
+/** Returns the feature level of a new cluster: the highest that all its founding members support. */
 export function foundingLevel({ list }: Members): number {
   return list.length === 0 ? 1 : Math.min(...list.map(({ level = 1 }) => level));
 }

@@ -51,10 +51,7 @@ export interface Origin {
   readonly checksum: string;
   /** The addresses of the servers for which the folder was prepared. */
   readonly servers: string;
-  /**
-   * The level of the state in the backup. A higher level means newer commands and data formats. A server that does not
-   * support this level must not start on the folder.
-   */
+  /** The feature level of the backup. A server that does not support it must not start on the folder. */
   readonly level: number;
 }
 
@@ -69,7 +66,7 @@ export interface Identity<State extends FolderState = FormationState> {
   readonly origin: Origin | undefined;
 }
 
-/** The identity of any folder, also of one that no server has started on. */
+/** Like `Identity`, but also covers a folder restored from a backup, on which no server has started yet. */
 export type FolderIdentity = Identity<FolderState>;
 
 const fileName = "identity";
@@ -82,7 +79,7 @@ const states: readonly (FolderState | undefined)[] = [
   "restoring",
   "prepared",
 ];
-/** The list of servers has at most this many bytes. There is room for a hundred servers with long names. */
+/** The maximum size of `Origin.servers` in bytes: enough for a hundred servers with long names. */
 const textBytesMax = 32_768;
 
 export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): Identity {

@@ -23,8 +23,8 @@ export interface HistoryCompactionOptions {
 }
 
 /**
- * The leader looks for old revisions this many times in `History.leastMs` (a minute). Each time it reads some rows of the
- * store.
+ * How many times per `History.leastMs` (a minute) the leader checks for revisions to compact. Each check reads some rows
+ * of the store.
  */
 const looksPerLeast = 12;
 /** Clients that read old revisions delay the compaction by at most this many times `History.leastMs`: 10 minutes. */
@@ -33,13 +33,13 @@ const heldLeasts = 10;
 const heldBytesFactor = 2;
 /**
  * A new leader does not know which revisions the clients of the old leader were reading. So it treats all revisions as in
- * use for this part of `History.leastMs`. In this time the clients find the new leader and read again.
+ * use for this fraction of `History.leastMs` (a minute), which gives the clients time to reconnect and read again.
  */
 const newLeaderLeasts = 0.5;
 
 /**
- * Decides how much of the past the cluster keeps. The leader proposes the command `compact`, which makes a later revision
- * the oldest one that can be read. All members then free the space of older values and events.
+ * Decides how many old revisions the cluster keeps. The leader proposes the command `compact`, which makes a later
+ * revision the oldest one that can be read. All members then free the space of older values and events.
  */
 export class HistoryCompaction {
   /** The revisions that clients are reading on this node. */
@@ -56,7 +56,7 @@ export class HistoryCompaction {
   #leading = { term: 0, sinceMs: 0 };
   /** The last error of the store, which is logged only once. */
   #problem = "";
-  /** The value of `compactRevision` when this node last asked its store to write a run, and the time of that request. */
+  /** The value of `compactRevision` when `#freeSpace` last requested a memtable flush, and the time of that request. */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: HistoryCompactionOptions) {
@@ -66,8 +66,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Writes the oldest revision in use into a heartbeat reply that is about to leave. Does nothing at level 1, whose
-   * messages have no such field.
+   * Adds to an outgoing heartbeat reply the oldest revision that clients are reading here, so that the leader keeps it.
+   * Does nothing at feature level 1, which has no such field.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;
@@ -75,7 +75,7 @@ export class HistoryCompaction {
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
 
-  /** Notes what a follower has told in a heartbeat reply. */
+  /** Records the oldest revision that a follower's clients are reading, from its heartbeat reply. */
   heard(message: Message): void {
     const { raft, clock } = this.#options;
     const { term } = raft;
@@ -106,7 +106,7 @@ export class HistoryCompaction {
     }
   }
 
-  /** The node continues after an error of the store, as after any other read. Throws all other errors again. */
+  /** Logs a failed read of the store, unless it repeats the last failure. The node keeps running. Rethrows other errors. */
   #cannotRead(error: unknown): void {
     if (!(error instanceof KvraftError || error instanceof DecodeError)) throw error;
     if (error.message === this.#problem) return;
@@ -115,8 +115,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Makes the store write a run after a compaction, at most once a minute. Merges free the space of old values only when
-   * the new history floor is on the disk. Without new writes, that would take a long time.
+   * Flushes the memtable after a history compaction, at most once a minute. The store frees old values only when the
+   * compacted revision is recorded on disk, and an idle store would not flush for a long time.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;
@@ -147,7 +147,10 @@ export class HistoryCompaction {
     return Math.min(wanted, Math.max(inUse, latest));
   }
 
-  /** Leaves out the followers that have been silent for `History.leastMs`: they may have stopped or left the cluster. */
+  /**
+   * Returns the oldest revision that clients are reading on each follower. Skips followers that have been silent for
+   * `History.leastMs`: they may have stopped or left the cluster.
+   */
   #followersInUse(): number[] {
     const { raft, clock, history } = this.#options;
     if (this.#heardTerm !== raft.term) return [];

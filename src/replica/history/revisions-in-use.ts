@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 
-/** `useMs` is divided into this many parts. Each part has its own lowest revision, which is forgotten after `useMs`. */
+/** The number of time buckets in the sliding window of `RevisionsInUse`. Each holds the lowest revision read in its time. */
 const parts = 8;
 
 /**
@@ -10,7 +10,7 @@ const parts = 8;
 export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #partMs: number;
-  /** The lowest revision that was read in each part. Part 9 takes the place of part 1. */
+  /** A ring buffer with the lowest revision that was read in each time bucket. Infinity if none was read. */
   readonly #lowest = new Float64Array(parts).fill(Number.POSITIVE_INFINITY);
   #part = 0;
 
@@ -20,7 +20,7 @@ export class RevisionsInUse {
     this.#partMs = useMs / parts;
   }
 
-  /** A client has read a page at this revision. */
+  /** Records that a client has read a page at this revision. */
   note(revision: number): void {
     this.#advance();
     const at = this.#part % parts;

@@ -8,10 +8,7 @@ import { peerAddressIn } from "./profile.ts";
  * the member may have moved again.
  */
 interface Note {
-  /**
-   * The member's peer address in the list of members when the note was made. When the list changes this address, the
-   * note is out of date.
-   */
+  /** The member's peer address in the list of members when this note was made. The note is ignored once that changes. */
   readonly listed: string;
   readonly address: string;
   /**
@@ -22,8 +19,8 @@ interface Note {
 }
 
 /**
- * After a failed dial the member is not dialled at the same address for this many milliseconds. Otherwise this node would
- * only switch between two addresses.
+ * After a failed dial to a member's newly discovered address, that address is not used for this many milliseconds.
+ * Otherwise this node would keep flipping between it and the address in the list of members.
  */
 const retryAfterMs = 5_000;
 
@@ -47,7 +44,7 @@ export class AddressBook {
     return note?.notBeforeMs === undefined ? (note?.address ?? listed) : listed;
   }
 
-  /** The member was found at this address. Returns whether the address to dial has changed. */
+  /** Records that the member was found at this address. Returns whether the address to dial has changed. */
   found(member: Member, address: string): boolean {
     if (address === this.addressOf(member)) return false;
     const note = this.#noteOf(member);
@@ -59,7 +56,7 @@ export class AddressBook {
     return true;
   }
 
-  /** The member was not at this address. Returns whether the address to dial has changed. */
+  /** Records that a dial did not find the member at this address. Returns whether the address to dial has changed. */
   missed(member: Member, address: string): boolean {
     const note = this.#noteOf(member);
     if (note === undefined || note.notBeforeMs !== undefined || note.address !== address) return false;

@@ -15,13 +15,13 @@ export interface LearnerProgress {
   /** The number of entries that the learner may lack, and about how many bytes they take. */
   readonly lag: number;
   readonly lagBytes: number;
-  /** The progress of a transfer, if the learner fetches the state from the leader. */
+  /** How much of a snapshot the leader has sent to the learner. Undefined if no transfer is in progress. */
   readonly sent: SentState | undefined;
 }
 
 export interface SentState {
   readonly sentBytes: number;
-  /** The size of the whole state, about. */
+  /** The approximate size of the whole snapshot. */
   readonly bytes: number;
 }
 

@@ -23,8 +23,8 @@ export class KnownMembers {
   /** The members in the last configuration entry that was applied. This configuration is committed. */
   #applied: Members = noMembers;
   /**
-   * The node from which this node fetches the state, if it is not a known member. This node must dial it, because the
-   * list of members comes only with the state.
+   * The leader from which this node fetches a snapshot, if it is not a known member yet. It must be dialled anyway,
+   * because the list of members that names it arrives with the snapshot.
    */
   #source: PeerAddress | undefined;
 
@@ -35,7 +35,7 @@ export class KnownMembers {
 
   /** The members in the configuration that the Raft core uses now. This configuration may not be committed yet. */
   get inForce(): Members {
-    // The core returns the object that `decodeConfiguration` has made, and that object is of the type `Members`.
+    // The cast is safe: Raft returns the object that `decodeConfiguration` has made, which is a `Members`.
     return this.#options.raft.configuration as Members;
   }
 
@@ -79,20 +79,14 @@ export class KnownMembers {
     return this.#applied.removed.map(({ nodeId }) => nodeId).filter((nodeId) => !wasRemoved(before, nodeId));
   }
 
-  /**
-   * Adds the node from which the state is fetched to the nodes that this node dials. Returns whether the node or its
-   * address is new.
-   */
+  /** Adds the sender of a snapshot to the nodes that this node dials. Returns whether the sender or its address is new. */
   dialSource(source: PeerAddress): boolean {
     const isNew = this.#source?.nodeId !== source.nodeId || this.#source.address !== source.address;
     this.#source = source;
     return isNew;
   }
 
-  /**
-   * Stops dialling the node that `dialSource` has added. Called when the state has arrived, because it contains the
-   * members.
-   */
+  /** Undoes `dialSource`. Called when the snapshot is installed, because the list of members in it now says whom to dial. */
   forgetSource(): void {
     this.#source = undefined;
   }

@@ -64,8 +64,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Returns the address of a member for clients. A member that has moved announces its new address. This address counts
-   * until the list of members has it.
+   * Returns the address of a member for clients. A member that has moved announces its new address. That address is
+   * returned even before the list of members is updated.
    */
   clientAddressOf(member: Member): string {
     const { nodeId, address, announcedClientAddress } = this.#options;
@@ -128,9 +128,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Returns the addresses where the search looks for members, while this node cannot find all of them. These are all
-   * addresses in its settings and in the list of members, except its own present address and those that a `Peer`
-   * already dials.
+   * Returns the addresses that `MemberSearch` should probe, or none if all members are connected. They come from the
+   * settings and the list of members, without this node's current address and those that it already dials.
    *
    * Example: this node and another member have swapped their addresses. Then the other member is at the former address
    * of this node, which the list of members still has.

@@ -39,7 +39,10 @@ export interface MemberRecord extends Profile {
 const tags = { nodeId: 1, address: 2, peerAddress: 3, role: 4, level: 5, name: 6 } as const;
 const lastTag = tags.name;
 const roles: readonly MemberRole[] = ["voter", "incoming", "outgoing", "learner"];
-/** The largest record. This is much more than the fields of this build need, so that newer builds can add fields. */
+/**
+ * The maximum size of one encoded member. This is much more than the fields of this build need, so that newer builds can
+ * add fields.
+ */
 const recordBytesMax = 16_384;
 
 export function writeRecord(writer: ByteWriter, record: MemberRecord): void {

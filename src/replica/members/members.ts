@@ -23,7 +23,7 @@ export interface Member extends MemberRecord {
 /** A node that was removed from the cluster. People name it by its last name or address. */
 export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "laterFields">;
 
-/** The members as Raft needs them, and the fields that only other parts need. */
+/** Raft's `Configuration` (the ids of voters and learners), plus each member's record and the recently removed nodes. */
 export interface Members extends Configuration {
   readonly list: readonly Member[];
   /** The last removed nodes, the newest at the end. When a removed node connects, it is told about its removal. */
@@ -31,7 +31,8 @@ export interface Members extends Configuration {
 }
 
 /**
- * The list keeps this many removed nodes. An older one counts as an unknown node, and does not hear about its removal.
+ * `Members.removed` keeps this many nodes. A node that was removed earlier is treated as unknown when it connects, and is
+ * not informed of its removal.
  */
 const removedMax = 64;
 const version = 4;

@@ -1,23 +1,21 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { formatAddress } from "../../lib/address.ts";
 
-/**
- * The addresses, the level and the name of a node. The level says which commands and formats the node can use. The list
- * of members repeats the profile for clients and the other members.
- */
+/** What a node publishes about itself in the list of members: its addresses, supported feature level and name. */
 export interface Profile {
   /** `host:port` where clients find the node. */
   readonly address: string;
   /** `host:port` where the other members find the node. If absent, they use `address`, as clients do. */
   readonly peerAddress?: string;
-  /** The highest level (set of commands and formats) that the node supports. Absent for level 1. */
+  /** The highest feature level that the node supports. Absent for level 1. */
   readonly level?: number;
   /** The name that people use for the node. Absent when the settings of the server have none. */
   readonly name?: string;
 }
 
 /**
- * Returns the profile (addresses, name and level) of a server. `level` is the highest level that the server supports.
+ * Returns the profile (addresses, name and level) of a server. `level` is the highest feature level that the server
+ * supports.
  */
 export function profileOf(server: ListedServer, level: number): Profile {
   const { peerPort, name } = server;
@@ -30,8 +28,8 @@ export function profileOf(server: ListedServer, level: number): Profile {
 }
 
 /**
- * Returns the profile (addresses, name and level) of the server with these settings. `level` is the highest level that
- * it supports.
+ * Returns the profile (addresses, name and level) of the server with these settings. `level` is the highest feature level
+ * that it supports.
  */
 export function ownProfile({ servers, me }: ServerConfig, level: number): Profile {
   return profileOf(servers[me]!, level);

@@ -30,8 +30,8 @@ export class ExitDetector {
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
   /**
-   * After a lost connection: the time (monotonic clock, in ms) until which `hasExited` may return true. Undefined while
-   * no connection is lost, and after the result is certain.
+   * The deadline (monotonic clock, in ms) for detecting the peer's exit after a lost connection. Undefined while no
+   * detection is in progress.
    */
   #untilMs: number | undefined = undefined;
 
@@ -40,7 +40,7 @@ export class ExitDetector {
     this.#nodeId = nodeId;
   }
 
-  /** Called when a connection on which the peer had answered was lost. `hasExited` then judges the next dials. */
+  /** Called when an established connection to the peer was lost. Pass the results of the next dials to `hasExited`. */
   lost(): void {
     this.#untilMs = this.#clock.monotonicMs() + detectMsMax;
   }

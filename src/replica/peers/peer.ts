@@ -27,11 +27,11 @@ export interface PeerOptions {
    */
   readonly clientAddress?: string;
   /**
-   * The boot (one start of this node's process, with a number and an id), and the term and the last log index that the
-   * process found at its start. Each hello, the first message on a connection, contains them.
+   * The number and id of this process start, and the term and last log index that it found on disk. Sent in each
+   * handshake, so that peers can detect a rolled-back data folder.
    */
   readonly start?: ProcessStart;
-  /** The highest level (set of commands and formats) that this node supports. The default is 1. */
+  /** The highest feature level that this node supports. The default is 1. */
   readonly level?: number;
   readonly chance: Chance;
   readonly log: (line: string) => void;
@@ -46,8 +46,8 @@ export interface PeerOptions {
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
-   * Whether this process of the peer is admitted, which means that its votes count (see admission.ts). Only admitted
-   * processes get Raft messages. The default is yes.
+   * Whether this process of the peer has passed the checks in admission.ts. Only then is it sent Raft messages. The
+   * default is yes.
    */
   readonly isAdmitted?: (nodeId: NodeId, bootId: string) => boolean;
   /**
@@ -80,8 +80,9 @@ export interface PeerOptions {
 }
 
 /**
- * The two connections to one peer at one address. When the peer moves, a new `Peer` object replaces this one. Therefore
- * an answer from the old address is never taken for an answer from the new one.
+ * The two outgoing connections to one peer: `bulk` for log entries and requests, `control` for the other messages. When
+ * the peer moves, a new `Peer` object replaces this one. Therefore an answer from the old address is never taken for an
+ * answer from the new one.
  */
 export class Peer {
   /** `host:port` of the peer. */
@@ -90,7 +91,7 @@ export class Peer {
   readonly #name: string;
   readonly #options: PeerOptions;
   readonly #ends: Record<PeerPurpose, ClientEnd>;
-  /** Whether the expected node has answered on each connection. Another node must not get its messages. */
+  /** For each connection, whether the handshake confirmed the expected node id. No message is sent before that. */
   readonly #isVerified: Record<PeerPurpose, boolean> = { control: false, bulk: false };
   /** The random id (boot id) of the process that answered on each connection. */
   readonly #boots: Record<PeerPurpose, string> = { control: "", bulk: "" };
@@ -132,9 +133,9 @@ export class Peer {
   }
 
   /**
-   * Sends a message at once to one process of the peer: the one that started with this boot id. Unlike `send`, this also
-   * works for a process whose votes do not count. Returns false when the control connection does not lead to this process,
-   * or when its queue is full.
+   * Sends a message at once to the peer's process with this boot id. Unlike `send`, it does not require that the process
+   * has passed the checks in admission.ts. Returns false if the control connection does not lead to it, or the queue is
+   * full.
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;
@@ -142,10 +143,7 @@ export class Peer {
     return true;
   }
 
-  /**
-   * Closes each connection on which a process has answered, if `matches` returns true for the random id of that process
-   * (its boot id).
-   */
+  /** Closes each established connection if the boot id of the process at its other end satisfies `matches`. */
   hangUp(matches: (bootId: string) => boolean, text: string): void {
     for (const purpose of ["control", "bulk"] as const) {
       if (!this.#isVerified[purpose] || !matches(this.#boots[purpose])) continue;
@@ -172,7 +170,7 @@ export class Peer {
 
   call(method: number, write: (body: ByteWriter) => void, timeoutMs: number): Promise<CallResult> {
     if (this.#mayUse("bulk")) return this.#ends.bulk.call(method, write, timeoutMs);
-    // The request is not given to `ClientEnd`, which would keep it and send it to any node that answers the next dial.
+    // Fail at once. `ClientEnd` would queue the request and send it to whichever node answers the next dial.
     const text = `Cannot call ${this.#name}: node ${this.#nodeId} is not connected`;
     return Promise.resolve(notConnected(text));
   }
@@ -233,12 +231,11 @@ export class Peer {
   }
 
   #lost(purpose: PeerPurpose, text: string, wasSilent: boolean): void {
-    // When another node has answered, the log already says so.
+    // Ignore the loss of a connection that was not in use, for example because the wrong node answered.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // Both connections are lost when the process ends, so it is enough to watch one. A connection that this node has
-    // closed because the peer was silent does not count. The machine may only be cut off from the network, and even
-    // then the operating system may report the next dial as refused.
+    // Start checking whether the peer has exited. An exit drops both connections, so watching one is enough. Skip this
+    // after a timeout: the cause may be a partition, in which the next dial may also be reported as refused.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }
@@ -251,7 +248,7 @@ export class Peer {
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);
-    // An answer of another cluster says nothing about this one.
+    // Act on a refusal only if it comes from a node of this cluster.
     if (reply?.clusterId !== this.#options.clusterId) return;
     if (reply.code === "removed") this.#options.removed?.(failure.text);
     else if (reply.code === "level" && reply.nodeId === this.#nodeId) this.#options.tooOld?.(failure.text);

@@ -55,7 +55,7 @@ export class Peers {
     return this.#peers.get(message.to)?.send(message) ?? false;
   }
 
-  /** Whether the peer has answered on the connection that this kind of message takes. */
+  /** Whether the connection (control or bulk) that would carry this message to its receiver is ready for use. */
   isConnected(message: Message): boolean {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
   }
@@ -81,10 +81,7 @@ export class Peers {
     return this.#peers.get(nodeId)?.tellProcess(bootId, method, write) ?? false;
   }
 
-  /**
-   * Closes the connections with processes of a node, if `matches` returns true for the random id of the process (its
-   * boot id).
-   */
+  /** Closes the outgoing connections to `nodeId` if the boot id of the connected process satisfies `matches`. */
   hangUp(nodeId: NodeId, matches: (bootId: string) => boolean, text: string): void {
     this.#peers.get(nodeId)?.hangUp(matches, text);
   }

@@ -191,8 +191,8 @@ function readEntries(reader: ByteReader, prev: EntryId, envelope: Envelope): Ent
     bytes += data.length;
     entries.push({ kind, term, index, data });
   }
-  // The entries stay in memory for a while, and a view keeps the whole message in memory. So they are copied when they
-  // are only a small part of the message.
+  // Each `data` is a view that keeps the whole receive buffer alive. Copy the entries if they fill less than a quarter of
+  // it.
   if (4 * bytes >= reader.source.length) return entries;
   return entries.map((entry) => ({ ...entry, data: copyBytes(entry.data) }));
 }
