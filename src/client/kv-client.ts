@@ -37,6 +37,7 @@ import { OwnLeases } from "./lease/own-leases.ts";
 import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
 import { Leadership, type Lock } from "./lock/lock.ts";
 import { LockQueue } from "./lock/lock-queue.ts";
+import { SpareKeys } from "./lock/spare-keys.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./member-calls.ts";
 import type { MemberList, MemberStatus } from "./member-list.ts";
 import type { NodeStatus } from "./node-status.ts";
@@ -171,6 +172,7 @@ export class KVClient extends KeyClient {
   readonly leases: Leases;
   readonly #core: ClientCore;
   readonly #ownLeases: OwnLeases;
+  readonly #spareKeys = new SpareKeys();
   readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
   /** The connections of open snapshots. */
@@ -373,7 +375,8 @@ export class KVClient extends KeyClient {
   }
 
   async #acquire(name: GivenBytes, value: GivenBytes, options: LockOptions): Promise<Lock> {
-    return new Acquisition(this.#core, this.#ownLeases, new LockQueue(this, name), options).run(
+    const queue = new LockQueue(this, name);
+    return new Acquisition(this.#core, this.#ownLeases, this.#spareKeys, queue, options).run(
       valueBytes(value),
     );
   }

@@ -1,8 +1,8 @@
 /**
  * `make bench-locks` measures locks on three nodes of the built binary. Figures are medians of the rounds.
  *
- * Options in the environment: ROUNDS [5]; LOCKS [1000], how often a round acquires each lock; USES [20000], how often the
- * much-used lock was acquired before.
+ * Options in the environment: ROUNDS [5]; LOCKS [1000], how often a round acquires each lock; USES [20000], how many other
+ * processes have acquired the much-used lock before.
  */
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
@@ -49,7 +49,7 @@ async function handOverMs(clients: readonly KVClient[], name: string): Promise<n
   return median(times.slice(0, locks))!;
 }
 
-/** Leaves the deleted keys that `uses` holders of this lock leave. The history keeps them for an hour. */
+/** Leaves the deleted keys that `uses` processes leave that take this lock once. The history keeps them for an hour. */
 async function wearOut(client: KVClient, name: string): Promise<void> {
   for (let left = uses; left > 0; left -= 1000) {
     const keys = Array.from(
@@ -99,7 +99,7 @@ try {
         isMet: of("trips") <= 3,
       },
       inMs("lock and release of a free lock", of("free")),
-      inMs(`the same after ${uses} earlier holders`, of("used")),
+      inMs(`the same after ${uses} other processes`, of("used")),
       {
         ...inMs(`from release to the next of ${contenders} contenders`, of("next")),
         aim: "at most 5 ms",

@@ -9,7 +9,7 @@ import { sleep } from "./sleep.ts";
 
 const prefix = "mortal/";
 /** The servers are replaced one after the other, so a client lives only for this many steps. */
-const stepsPerClient = 10;
+const stepsPerClient = 15;
 /** The wall time of the cluster may be this far ahead of the clock of this machine, in ms. */
 const wallErrorMsMax = 500;
 /** The rates of the clocks of the lock's holders. */
@@ -94,7 +94,7 @@ export class ChaosLeases {
       };
       return this.#repeat(
         signal,
-        (client) => holdOnce({ ...holder, client, ttlMs: prng.pick([400, 1000]) }, signal),
+        (client) => holdOnce({ ...holder, client, ttlMs: prng.pick([400, 1000, 2000]) }, signal),
         clock,
       );
     });

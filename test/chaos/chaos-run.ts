@@ -14,6 +14,7 @@ import { toJsonLine } from "../history/operation.ts";
 import type { WatchCounts } from "../history/watcher.ts";
 import { backupFaults } from "./backup-faults.ts";
 import { ChaosClient } from "./chaos-client.ts";
+import { ChaosLeases } from "./chaos-leases.ts";
 import { ChaosPrograms } from "./chaos-program.ts";
 import { ChaosWatchers } from "./chaos-watchers.ts";
 import { DirectReader } from "./direct-reader.ts";
@@ -102,6 +103,8 @@ const lookEveryMs = 100;
 const historyRevisions = 1_000;
 /** The time limits of the programs that work on many keys. */
 const programTimeoutsMs = [700, 5_000];
+/** The programs with leases have random numbers of their own, so they do not change the faults of a seed. */
+const leaseStream = 0x1e_a5e;
 const progressEveryMs = 10_000;
 
 /** The time between two kills, pauses or partitions. The cluster often recovers in this time, but not always. */
@@ -130,6 +133,7 @@ class ChaosRun {
   readonly #nodes: Nodes;
   readonly #replacements: Replacements;
   readonly #links = new Links();
+  readonly #leases: ChaosLeases;
   readonly #keySpace: KeySpace;
   readonly #clients: ChaosClient[];
   readonly #programs: ChaosPrograms;
@@ -180,6 +184,10 @@ class ChaosRun {
     this.#clients = world.clients.map((plan, index) => this.#makeClient(plan, index));
     for (const place of cluster.ports.keys()) this.#connect(place);
     const portsNow = () => this.#nodes.members.map((place) => cluster.ports[place]!);
+    this.#leases = new ChaosLeases(
+      (env) => cluster.client({ env }, portsNow()),
+      new Prng(options.seed ^ leaseStream),
+    );
     const connects = programTimeoutsMs.map((timeoutMs) => () => cluster.client({ timeoutMs }, portsNow()));
     this.#programs = new ChaosPrograms(connects, prng.fork(), () => this.#watchers.revision);
   }
@@ -196,6 +204,7 @@ class ChaosRun {
     const tasks = [
       this.#runFaults(signal),
       this.#replacements.run(signal),
+      this.#leases.run(signal),
       ...this.#clients.map((client) => client.run(signal)),
       this.#programs.run(signal),
       this.#watch(signal),
@@ -315,7 +324,7 @@ class ChaosRun {
     try {
       this.#problems.push(...(await settle(this.#nodes, this.#recorder, this.#ledger)));
       const client = this.#cluster.client({ timeoutMs: 20_000 });
-      const problem = await this.#programs.problem(client);
+      const problem = (await this.#programs.problem(client)) ?? (await this.#leases.problem(client));
       this.#problems.push(...(await this.#watchers.problems(client, this.#recorder.history)));
       await client.close();
       if (problem !== undefined) this.#problems.push(problem);
@@ -359,6 +368,7 @@ class ChaosRun {
       `programs: ${this.#programs.counts.done} operations on many keys, ${this.#programs.counts.past} of them at earlier revisions`,
       `watches: ${this.#watchers.revision} revisions recorded, ${watchedEvents} events compared, ${resumedWatches} resumed, ${compactedWatches} compacted`,
       this.#describeEvents(),
+      this.#leases.describe(),
       this.#describeFiles(),
       `longest gap between kills, pauses and partitions ${seconds(this.#faults.longestGapMs)}`,
       `longest time without an acknowledged write ${seconds(this.#recorder.longestSilenceMs)}`,
@@ -377,7 +387,14 @@ class ChaosRun {
 
   #idle(): string[] {
     const { stoppedByDisk, setBack, copiesBeside, restoredKeys } = this.#nodes;
-    const counts = { stoppedByDisk, setBack, copiesBeside, restoredKeys, ...this.#events() };
+    const counts = {
+      stoppedByDisk,
+      setBack,
+      copiesBeside,
+      restoredKeys,
+      ...this.#events(),
+      ...this.#leases.counts,
+    };
     const none = Object.entries(counts).filter(([, count]) => count === 0);
     return [...this.#faults.idle, ...none.map(([name]) => name)];
   }

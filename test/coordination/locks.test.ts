@@ -265,3 +265,21 @@ test(
     expect((await leaders.next()).value.valueText).toBe("bob");
   }),
 );
+
+test(
+  "a much-used lock leaves few deleted keys, and an earlier holder of a key has no power over the next one",
+  onStage(async ({ client }) => {
+    const released: Lock[] = [];
+    while (released.length < 30) {
+      await using lock = await client.lock("a");
+      released.push(lock);
+    }
+    expect(new Set(released.map(({ key }) => key.toHex())).size).toBe(8);
+    const [earlier, lock] = [released.at(-1)!, await client.lock("a")];
+    expect(lock.key).toEqual(earlier.key);
+    await earlier.release();
+    expect(await errorOf(client.put("b", "1", { whileHeld: earlier }))).toMatchObject({ code: "LockLost" });
+    expect(await errorOf(client.lock("a", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
+    await client.put("b", "1", { whileHeld: lock });
+  }),
+);

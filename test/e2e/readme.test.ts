@@ -65,7 +65,7 @@ class Shell {
 }
 
 /** The pages with commands. Each one continues the shell of the page before. */
-const pages = ["README.md", "docs/command-line.md", "docs/watch.md", "docs/operations.md"];
+const pages = ["README.md", "docs/command-line.md", "docs/watch.md", "docs/locks.md", "docs/operations.md"];
 
 async function runBlocks(blocks: readonly (readonly Step[])[]): Promise<void> {
   const folder = join(temporaryFolder(), "kvraft");

@@ -18,6 +18,8 @@ export class LeaseState {
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
+  /** Runs once, when the servers confirm that the lease has ended after the program gave it up. */
+  onRevoked: (() => void) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
   #timer: Timer | undefined;

@@ -43,7 +43,8 @@ export class OwnLeases {
       const [id, sentMs] = [newLeaseId(this.#core), clock.monotonicMs()];
       const timeoutMs = Math.max(1, deadlineMs - sentMs);
       const result = await grant(id, { ...options, timeoutMs }).catch(async (error: unknown) => {
-        if (error instanceof KVError && error.outcome === "unknown") await this.abandon(id);
+        if (error instanceof KVError && error.outcome === "unknown")
+          await this.awaitBriefly(this.#leases.revoke(id));
         throw error;
       });
       this.#core.checkOpen("renew the lease");
@@ -53,7 +54,7 @@ export class OwnLeases {
         this.#renewals.add(state);
         return { lease: new Lease(state, this.#leases), state, result };
       }
-      await this.abandon(id);
+      await this.awaitBriefly(this.#leases.revoke(id));
       if (grants < slowGrantsMax) continue;
       const why = `the servers need ${Math.ceil(tookMs)} ms to answer; choose a longer time to live`;
       throw new KVError("not-done", "Deadline", `Cannot keep a lease of ${ttlMs} ms alive: ${why}`);
@@ -61,19 +62,16 @@ export class OwnLeases {
   }
 
   /**
-   * Revokes a lease that the program has not received. Waits a moment for the answer, because a program often closes
+   * Waits a moment for the revocation of a lease that the program has not received, because a program often closes
    * its client right after a failed call. If the revocation fails, the lease ends after its time to live.
    */
-  abandon(id: string): Promise<void> {
+  awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#core.env.clock.after(abandonMsMax, resolve);
-      void this.#leases
-        .revoke(id)
-        .catch(ignoreKVError)
-        .finally(() => {
-          timer.cancel();
-          resolve();
-        });
+      void revocation.catch(ignoreKVError).finally(() => {
+        timer.cancel();
+        resolve();
+      });
     });
   }
 

@@ -12,6 +12,7 @@ import { KVError } from "../kv-error.ts";
 import type { OwnLease, OwnLeases } from "../lease/own-leases.ts";
 import { Lock } from "./lock.ts";
 import { isTemporary, type LockQueue } from "./lock-queue.ts";
+import type { SpareKeys } from "./spare-keys.ts";
 
 export interface LockOptions extends CallOptions {
   /** When the holder dies or cannot reach the cluster, the lock is free after this time, in ms. Default: 10,000. */
@@ -36,6 +37,7 @@ interface Place extends OwnLease {
 export class Acquisition {
   readonly #core: ClientCore;
   readonly #leases: OwnLeases;
+  readonly #spareKeys: SpareKeys;
   readonly #queue: LockQueue;
   readonly #options: LockOptions;
   readonly #waitMs: number;
@@ -45,9 +47,16 @@ export class Acquisition {
   /** Whether the call has seen another holder. From then on it outlasts failures of the cluster, up to `waitMs`. */
   #isWaiting = false;
 
-  constructor(core: ClientCore, leases: OwnLeases, queue: LockQueue, options: LockOptions) {
+  constructor(
+    core: ClientCore,
+    leases: OwnLeases,
+    spareKeys: SpareKeys,
+    queue: LockQueue,
+    options: LockOptions,
+  ) {
     this.#core = core;
     this.#leases = leases;
+    this.#spareKeys = spareKeys;
     this.#queue = queue;
     this.#options = options;
     this.#waitMs = options.waitMs ?? timeoutOf(options, Infinity);
@@ -76,10 +85,7 @@ export class Acquisition {
       if (revision !== undefined && !place.lease.lost.aborted) lock = this.#hold(place, revision);
       return lock;
     } finally {
-      if (lock === undefined) {
-        place.state.end("Released", "the lock was not acquired");
-        await this.#leases.abandon(place.lease.id);
-      }
+      if (lock === undefined) await this.#leases.awaitBriefly(place.lease.revoke());
     }
   }
 
@@ -96,7 +102,7 @@ export class Acquisition {
       operand: 0,
     } as const;
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, (lease, rest) => {
-      const key = this.#queue.keyOf(lease);
+      const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
       const read = (payload: ByteReader, { revision }: AnswerHead) => ({
         key,
@@ -110,6 +116,7 @@ export class Acquisition {
         rest,
       );
     });
+    own.state.onRevoked = () => this.#spareKeys.add(this.#queue.name, result.key);
     return { ...own, ...result };
   }
 

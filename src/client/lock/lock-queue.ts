@@ -3,7 +3,8 @@
  *
  *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
  *
- * The keys stand in the order of the revisions at which they were created. The first one holds the lock.
+ * The keys stand in the order of the revisions at which they were created. The first one holds the lock. A client
+ * that takes a lock often uses the key of an earlier lease again (spare-keys.ts).
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { CallOptions } from "../call-options.ts";

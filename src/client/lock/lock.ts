@@ -11,7 +11,7 @@ import type { Lease } from "../lease/lease.ts";
  * `{whileHeld: lock}` in kvraft, and with `fence` in other systems.
  */
 export class Lock implements HeldLock {
-  /** The key of this holder: the name of the lock, "/" and the id of the lease. */
+  /** The key of this holder: the name of the lock, "/" and 16 hexadecimal digits. */
   readonly key: Bytes;
   /**
    * The fencing token: the revision at which `key` was created. Each later holder has a greater one. Send it with each
