@@ -28,6 +28,8 @@ export interface Canary {
   readonly hasLeases?: boolean;
   /** Search only worlds with watchers. Without this, only worlds without them. */
   readonly hasWatchers?: boolean;
+  /** Search only worlds with programs that compete for a lock. */
+  readonly hasLocks?: boolean;
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

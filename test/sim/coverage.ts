@@ -48,6 +48,10 @@ export interface Coverage extends RaftCoverage, OperatorCounts, WatchCounts, Omi
   /** Renewals of leases, and renewals that found no lease any more. */
   renewals: number;
   lateRenewals: number;
+  /** Locks that were acquired, writes under them, and writes that were refused because the lock was lost. */
+  locksHeld: number;
+  guardedWrites: number;
+  fencedWrites: number;
   /** Runs in which too much data was lost for good, so that no majority could continue. */
   hopeless: number;
 }

@@ -3,6 +3,7 @@ import { Prng } from "../../src/env/prng.ts";
 import { withFieldFaults } from "./draw-field-faults.ts";
 import { drawIncident, drawOrder } from "./draw-incident.ts";
 import { withUpgrades } from "./draw-levels.ts";
+import { withLockHolders } from "./draw-lock-holders.ts";
 import { drawExtras, withExtras } from "./draw-members.ts";
 import { withPrograms } from "./draw-programs.ts";
 import type { ClientPlan, Incident, IncidentKind, MachinePlan, Plan, Weather } from "./plan.ts";
@@ -25,6 +26,8 @@ export interface DrawOptions {
   readonly hasLeases?: boolean | undefined;
   /** Whether programs watch keys. Default: in half of the worlds that are drawn without options. */
   readonly hasWatchers?: boolean | undefined;
+  /** Whether programs compete for a lock. Default: in some worlds, if no other option is given. */
+  readonly hasLocks?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -70,7 +73,10 @@ function drawHolders(seed: number, options: DrawOptions): Plan {
   const prng = new Prng(seed ^ holderStream);
   const hasLeases = options.hasLeases ?? (Object.keys(options).length === 0 && prng.chance(1, 3));
   const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
-  return hasLeases && !hasForeigners ? { ...plan, holders: prng.int(1, 3) } : plan;
+  if (hasForeigners) return plan;
+  const leased = hasLeases ? { ...plan, holders: prng.int(1, 3) } : plan;
+  const hasLocks = options.hasLocks ?? (Object.keys(options).length === 0 && prng.chance(1, 6));
+  return hasLocks ? withLockHolders(leased, prng) : leased;
 }
 
 function drawWatchers(seed: number, options: DrawOptions): Plan {

@@ -376,6 +376,7 @@ export function describePlan(plan: Plan): string[] {
     `world: ${plan.founders} of ${machines.length} nodes, ${clients.length} clients (depth ${depths}), ${operations} operations on ${plan.keys} keys` +
       `${plan.watchers ? `; ${plan.watchers} watchers` : ""}` +
       `${plan.holders === undefined ? "" : `; ${plan.holders} holders of leases`}` +
+      `${plan.lockHolders === undefined ? "" : `; holders of a lock ${JSON.stringify(plan.lockHolders)}`}` +
       `${programs.length === 0 ? "" : `; ${programs.length} programs with ${programs[0]!.operations} operations each, history ${JSON.stringify(plan.history)}`}`,
     `  network: ${weather.latencyMsMin}..${weather.latencyMsMax} ms, of 1000 frames ${weather.lossPerMille} lost, ` +
       `${weather.duplicatePerMille} twice, ${weather.delayPerMille} late by up to ${weather.delayMsMax} ms` +

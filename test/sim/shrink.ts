@@ -52,6 +52,7 @@ function calmer(plan: Plan): Partial<Plan>[] {
   return [
     ...(plan.watchers === undefined ? [] : [{ watchers: 1 }, { watchers: 0 }]),
     ...(programs.length > 0 ? [{ programs: [] }, { programs: programs.slice(0, 1) }] : []),
+    ...(plan.lockHolders?.length ? [{ lockHolders: [] }] : []),
     { weather: { ...weather, lossPerMille: 0 } },
     { weather: { ...weather, duplicatePerMille: 0 } },
     { weather: { ...weather, delayPerMille: 0 } },

@@ -48,7 +48,7 @@ export class SimLockHolder {
   /** Gets the lock once more. In a healed cluster this succeeds, because all forgotten keys of the queue expire. */
   probe(): { isDone: boolean } {
     const probe = { isDone: false };
-    const holder = { ...this.#holder, ttlMs: 4000, pause: async () => {} };
+    const holder = { ...this.#holder, ttlMs: 2000, pause: async () => {} };
     holder.clock.soon(async () => {
       while (!probe.isDone) probe.isDone = await holdOnce(holder, new AbortController().signal);
     });

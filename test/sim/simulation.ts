@@ -27,6 +27,7 @@ import type {
 import type { Persister } from "../../src/raftlog/persister.ts";
 import type { IndexRead } from "../../src/service/caller.ts";
 import type { DatabaseOperation } from "../history/database-operation.ts";
+import { LockHistory, lockPrefix } from "../history/lock-workload.ts";
 import type { Operation } from "../history/operation.ts";
 import { checkDatabaseHistory, checkHistory } from "./check-history.ts";
 import type { Coverage } from "./coverage.ts";
@@ -46,6 +47,7 @@ import type { IncidentKind, Plan } from "./plan.ts";
 import { RaftChecker } from "./raft-checker.ts";
 import { restoredBase } from "./restored-founders.ts";
 import { SimClient } from "./sim-client.ts";
+import { SimLockHolder } from "./sim-lock-holder.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
 import { type NetWeather, SimNet } from "./sim-net.ts";
 import type { SimProcess } from "./sim-process.ts";
@@ -83,6 +85,8 @@ export class Simulation implements Observer {
   readonly machines: SimMachine[];
   readonly clients: SimClient[];
   readonly #programs: readonly SimProgram[];
+  readonly #locks = new LockHistory();
+  readonly #lockHolders: readonly SimLockHolder[];
   readonly #holders: readonly LeaseHolder[];
   readonly #watchers: SimWatchers;
   readonly net: SimNet;
@@ -170,6 +174,9 @@ export class Simulation implements Observer {
       { length: plan.holders ?? 0 },
       (_, place) => new LeaseHolder(held, place, prng.fork()),
     );
+    this.#lockHolders = (plan.lockHolders ?? []).map(
+      (holder, place) => new SimLockHolder(world, this.#locks, `lock${place + 1}`, holder, prng.fork()),
+    );
   }
 
   /** Runs to the end. Throws at the first error. */
@@ -184,7 +191,9 @@ export class Simulation implements Observer {
       this.#loop.runFor(this.plan.faultsMs);
       this.#calm(incidents);
       this.#loop.until("every pending request is answered", calmMsMax, () =>
-        [...this.clients, ...this.#programs, ...this.#holders].every(({ active }) => active === 0),
+        [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders].every(
+          ({ active }) => active === 0,
+        ),
       );
       if (this.#survivors !== undefined) this.#checkLiveness(this.#survivors);
       else this.#loop.runFor(hopelessMs);
@@ -232,6 +241,7 @@ export class Simulation implements Observer {
       pastReads: this.databaseHistory.filter(({ at, refusal }) => at !== undefined && refusal === undefined)
         .length,
       compactedReads: this.databaseHistory.filter(({ refusal }) => refusal === "ErrCompacted").length,
+      ...this.#locks.counts,
       hopeless: this.#hopeless,
     };
   }
@@ -284,7 +294,7 @@ export class Simulation implements Observer {
     };
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
-    for (const client of [...this.clients, ...this.#programs, ...this.#holders]) client.start();
+    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders]) client.start();
     this.#watchers.start();
     return incidents;
   }
@@ -295,7 +305,8 @@ export class Simulation implements Observer {
     incidents.end();
     this.#operator.stop();
     Object.assign(this.#weather, { lossPerMille: 0, duplicatePerMille: 0, delayPerMille: 0 });
-    for (const client of [...this.clients, ...this.#programs, ...this.#holders]) client.stop();
+    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders])
+      client.stop();
     // The operator must finish first. A change that continued while machines are dead for good would be the operator's
     // mistake.
     this.#loop.until("the operator has finished", calmMsMax, () => this.#operator.isIdle);
@@ -395,6 +406,7 @@ export class Simulation implements Observer {
     const probes = [
       ...this.clients.map((client) => this.#probe(client)),
       ...this.#programs.map((program) => this.#probeProgram(program)),
+      ...(this.#levels.level < leaseLevel ? [] : this.#lockHolders).map((holder) => holder.probe()),
     ];
     this.#loop.until("every client can write and read again", calmMsMax, () =>
       probes.every((probe) => probe.isDone),
@@ -471,7 +483,7 @@ export class Simulation implements Observer {
       const own = `own/${client.name}`;
       await client.insist(() => ({ operation: "put", key: own, value: client.newValue() }));
       const written = [...this.#state.keys].filter(
-        (key) => !key.startsWith(programPrefix) && !key.startsWith(timedPrefix),
+        (key) => ![programPrefix, timedPrefix, lockPrefix].some((prefix) => key.startsWith(prefix)),
       );
       for (const key of [own, ...written].slice(0, reads))
         await client.insist(() => ({ operation: "get", key, value: undefined }));
@@ -541,6 +553,8 @@ export class Simulation implements Observer {
     // possible one.
     for (const { name, endedSessions } of this.clients)
       assert(endedSessions === 0, `the servers have forgotten ${endedSessions} sessions of ${name}`);
+    const { problem } = this.#locks;
+    if (problem !== undefined) assert(false, problem);
     checkHistory(this.history, (value) => this.#state.entryOf(value));
     checkDatabaseHistory(this.databaseHistory, this.#state);
   }

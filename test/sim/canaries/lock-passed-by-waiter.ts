@@ -1,0 +1,14 @@
+import type { Canary } from "../canary.ts";
+
+export const canary: Canary = {
+  fault: "A waiter takes the lock when the key before its own is gone, although an earlier key may remain.",
+  edits: [
+    {
+      file: "src/client/lock/acquisition.ts",
+      from: "if (at <= 0) return at === 0 ? revision : undefined;",
+      to: "if (at <= 0 || this.#isWaiting) return revision;",
+    },
+  ],
+  hasLocks: true,
+  runsMax: 40,
+};
