@@ -2,6 +2,12 @@ import { messageOf } from "../lib/error.ts";
 import type { Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 
+const startProblems: Readonly<Record<string, string>> = {
+  ENOENT: "there is no such program; for a line of the shell, write sh -c 'LINE'",
+  EACCES: "it is not a file that this user may run; see chmod +x",
+  ENOEXEC: "it is not a program; a script needs a first line such as #!/bin/sh",
+};
+
 /** Tells why another program did not start. Returns the exit status that a shell has for this error. */
 export function cannotStart(stderr: Output, program: string, error: unknown): number {
   if (error instanceof Error && "code" in error && error.code === "ENOENT") return notFound(stderr, program);

@@ -172,3 +172,11 @@ test("mistakes in the parts of a transaction are TypeErrors, and nothing is sent
     ).toContain("at most 20000 are allowed");
     expect(cluster.servers[0]!.requests).toEqual([]);
   }));
+
+test("a missing key is not an empty value in a condition", () =>
+  inCluster(async (client) => {
+    await client.put("empty", "");
+    expect(await client.compareAndSet("missing", "", "1")).toBe(false);
+    expect(await client.compareAndSet("empty", undefined, "1")).toBe(false);
+    expect(await client.compareAndSet("empty", "", "1")).toBe(true);
+  }));

@@ -1,6 +1,7 @@
 import { expect, test } from "bun:test";
 import { readFileSync } from "node:fs";
 import { operations } from "../../src/client/kv-client.ts";
+import { namedTestsOf, problemsOf } from "../named-tests.ts";
 import { onStage } from "./stage.ts";
 
 test(
@@ -18,3 +19,11 @@ test(
     ]);
   }),
 );
+
+test("each of the twelve troubles in COORDINATION.md names tests that exist", () => {
+  const rows = [
+    ...readFileSync("test/COORDINATION.md", "utf8").matchAll(/^\| (\d+) \| .+ \| .+ \| (.+) \|$/gm),
+  ];
+  expect(rows.filter(([, , tests]) => namedTestsOf(tests!).length > 0)).toHaveLength(12);
+  expect(rows.flatMap(([, id, tests]) => problemsOf(id!, tests!))).toEqual([]);
+});

@@ -1,6 +1,9 @@
 import { expect, test } from "bun:test";
 import { getEventListeners } from "node:events";
-import { compare, type KVClient, type Lock, operations } from "../../src/client/kv-client.ts";
+import { ClientCore } from "../../src/client/client-core.ts";
+import { CompoundWrites, readRevision } from "../../src/client/compound-writes.ts";
+import { clientEndsOf, compare, type KVClient, type Lock, operations } from "../../src/client/kv-client.ts";
+import { withLockCondition } from "../../src/client/lock/while-held.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 
 const leasesOf = (client: KVClient) => Array.fromAsync(client.leases.list(), ({ id }) => id);
@@ -281,5 +284,18 @@ test(
     expect(await errorOf(client.put("b", "1", { whileHeld: earlier }))).toMatchObject({ code: "LockLost" });
     expect(await errorOf(client.lock("a", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
     await client.put("b", "1", { whileHeld: lock });
+  }),
+);
+
+test(
+  "a write without its lock is not called done when the servers keep only the status of its result",
+  onStage(async ({ world }) => {
+    const core = new ClientCore(clientEndsOf(world.addresses, world), { env: world });
+    // After ErrResultGone, the queue of writes also resolves a batch with its revision alone.
+    const send = withLockCondition(
+      (name, change) => core.send(name, change, readRevision, {}) as Promise<never>,
+    );
+    const batch = new CompoundWrites(send).batch([], { whileHeld: { key: "a", fence: 5 } });
+    expect(await errorOf(batch)).toMatchObject({ code: "LockLost" });
   }),
 );

@@ -18,9 +18,11 @@ beforeAll(async () => {
 afterAll(cleanUp);
 
 /** Starts the binary. `ended` resolves when it and all processes that share its stdout are gone. */
-function start(...args: string[]) {
+function startUnder(wrapper: readonly string[], ...args: string[]) {
   const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints, kvraft: binary });
-  const child = track(Bun.spawn([binary, ...args], { env, stdin: "pipe", stdout: "pipe", stderr: "pipe" }));
+  const child = track(
+    Bun.spawn([...wrapper, binary, ...args], { env, stdin: "pipe", stdout: "pipe", stderr: "pipe" }),
+  );
   let stdout = "";
   const ended = (async () => {
     for await (const chunk of child.stdout) stdout += Buffer.from(chunk);
@@ -32,6 +34,8 @@ function start(...args: string[]) {
     printed: (text: string) => until(`the output ${text}`, () => stdout.includes(text)),
   };
 }
+
+const start = (...args: string[]) => startUnder([], ...args);
 
 const queued = (name: string, count: number) =>
   until(`${count} keys of ${name}`, async () => (await client.count({ prefix: `${name}/` })) === count);
@@ -104,6 +108,14 @@ test("SIGTERM is passed on, and the lock is held until the command has ended", a
   await holder.child.stdin.end();
   expect((await holder.ended).code).toBe(7);
   expect(await client.leaderOf("term")).toBeUndefined();
+});
+
+test("under nohup, SIGHUP does not end the command", async () => {
+  const holder = startUnder(["nohup"], "lock", "nohup", "--", "sh", "-c", "echo running; exec sleep 30");
+  await holder.printed("running");
+  holder.child.kill("SIGHUP");
+  holder.child.kill("SIGTERM");
+  expect((await holder.ended).code).toBe(143);
 });
 
 test("kill -9 of kvraft lock also ends its command", async () => {

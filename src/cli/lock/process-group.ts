@@ -1,3 +1,5 @@
+import { readFileSync } from "node:fs";
+
 /** The terminal sends no signals to another session, so kvraft passes these on. */
 const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2", "SIGWINCH"] as const;
 /** While the processes stop, kvraft looks this often, in ms, whether one is left. */
@@ -16,7 +18,8 @@ export class ProcessGroup {
 
   /** Starts the command without a shell. Throws the error of the system when it cannot start. */
   constructor(command: readonly string[], variables: Readonly<Record<string, string>>) {
-    for (const signal of passedSignals) process.on(signal, this.#pass);
+    for (const signal of passedSignals)
+      if (signal !== "SIGHUP" || !ignoresHangUp()) process.on(signal, this.#pass);
     process.on("SIGTSTP", ignoreSuspension);
     try {
       const child = Bun.spawn([...command], {
@@ -65,6 +68,16 @@ export class ProcessGroup {
     } catch {
       return false;
     }
+  }
+}
+
+/** Whether kvraft runs under nohup. Bun starts a command without ignored signals, so SIGHUP would end the command. */
+function ignoresHangUp(): boolean {
+  try {
+    // SIGHUP is the lowest bit of this hexadecimal number.
+    return /^SigIgn:\s*\w*[13579bdf]$/m.test(readFileSync("/proc/self/status", "utf8"));
+  } catch {
+    return false;
   }
 }
 

@@ -38,7 +38,7 @@ export class Leases {
   async grant(options: GrantOptions): Promise<string> {
     const ttlMs = checkTtl(options?.ttlMs);
     const lease = options.id === undefined ? newLeaseId(this.#core) : leaseIdOf(options.id);
-    const change = changeOf(transactionOf([], [{ type: "grant", lease, ttlMs }]));
+    const change = changeOf(transactionOf([], [{ type: "grant", lease, ttlMs }]), true);
     await this.#core.send("grant the lease", change, readRevision, options);
     return lease;
   }
@@ -51,9 +51,10 @@ export class Leases {
 
   /** Ends a lease, and deletes its keys at one revision. Resolves with false when the lease does not exist. */
   async revoke(lease: GivenLease, options: CallOptions = {}): Promise<boolean> {
-    const change = changeOf(transactionOf([], [{ type: "revoke", lease: leaseIdOf(lease) }]));
+    const change = changeOf(transactionOf([], [{ type: "revoke", lease: leaseIdOf(lease) }]), true);
     try {
-      return await this.#core.send("revoke the lease", change, () => true, options);
+      await this.#core.send("revoke the lease", change, readRevision, options);
+      return true;
     } catch (error) {
       if (hasCode(error, "ErrNoLease")) return false;
       throw error;

@@ -101,20 +101,18 @@ export class Acquisition {
       keys: rangeOfPrefix(this.#queue.prefix),
       operand: 0,
     } as const;
-    const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, (lease, rest) => {
+    const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      const read = (payload: ByteReader, { revision }: AnswerHead) => ({
-        key,
-        fence: revision,
-        isAlone: payload.u8() === 1,
-      });
-      return this.#core.send(
-        this.#name,
-        changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }),
-        read,
-        rest,
-      );
+      // When the servers have dropped the result, only the revision arrives. Then the call reads the queue.
+      let isAlone = false;
+      const read = (payload: ByteReader, { revision }: AnswerHead) => {
+        isAlone = payload.u8() === 1;
+        return revision;
+      };
+      const change = changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }, true);
+      const fence = await this.#core.send(this.#name, change, read, rest);
+      return { key, fence, isAlone };
     });
     own.state.onRevoked = () => this.#spareKeys.add(this.#queue.name, result.key);
     return { ...own, ...result };

@@ -1,3 +1,4 @@
+import { ttlMsMin } from "../../kv/state-limits.ts";
 import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteReader } from "../../lib/codec.ts";
@@ -7,9 +8,14 @@ import { changeOf, type SendChange } from "../change.ts";
 import { transactionOf } from "../compound-writes.ts";
 import { shown } from "../given-options.ts";
 import { keyOf } from "../given-range.ts";
-import { KVError } from "../kv-error.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 
-const notHeld = Symbol("not held");
+const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
+/**
+ * These operations always fail, with a status that no write of keys has: ErrLeaseExists. A lost lock must be a status,
+ * because the servers may have dropped everything else of the result when the client repeats the write.
+ */
+const failure = [grant, grant];
 
 /**
  * Returns a function that sends transactions like `send`, and obeys the option `whileHeld`. The servers decide whether
@@ -20,13 +26,15 @@ export function withLockCondition(send: SendChange): SendChange {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      if (payload.u8() === 0) return notHeld;
-      // The status of the inner transaction stands before its result.
-      payload.pass(1);
+      // `isTrue` and the status of the inner transaction stand before its result.
+      payload.pass(2);
       return read(payload, head);
     };
-    const result = await send(name, guarded, readInner, options);
-    if (result !== notHeld) return result;
+    try {
+      return await send(name, guarded, readInner, options);
+    } catch (error) {
+      if (!hasCode(error, "ErrLeaseExists")) throw error;
+    }
     const why = `the lock with the fencing token ${options.whileHeld!.fence} is not held any more`;
     throw new KVError("refused", "LockLost", `Cannot ${name}, and nothing was changed: ${why}`);
   };
@@ -46,5 +54,5 @@ function ifHeld(lock: HeldLock, transaction: Transaction): Transaction {
     keys: keyOf(lock.key),
     operand: lock.fence,
   } as const;
-  return transactionOf([isHeld], [{ type: "transaction", transaction }]);
+  return { ...transactionOf([isHeld], [{ type: "transaction", transaction }]), ifFalse: failure };
 }
