@@ -31,7 +31,7 @@ export class Freshness {
   /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
   /** The last moment at which the state is known to have been up to date. */
-  #freshAtMs: number | undefined;
+  #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
    * A heartbeat whose commit index this node has not applied yet. `atMs` is the time when it arrived. If it may have
    * waited during a pause of this process, `atMs` is the time before the pause.
@@ -45,14 +45,14 @@ export class Freshness {
   get ageMs(): Age {
     const { clock, isReady } = this.#options;
     const nowMs = clock.monotonicMs();
-    if (isReady()) return Math.max(0, nowMs - this.#ledAtMs);
+    if (isReady()) return ageSince(this.#ledAtMs, nowMs);
     this.#follow();
-    return this.#freshAtMs === undefined ? "unknown" : nowMs - this.#freshAtMs;
+    return ageSince(this.#freshAtMs, nowMs);
   }
 
   /** Called when this node has lost the leadership. Its state was up to date when it last had replies from a quorum. */
   lostLeadership(): void {
-    this.#freshAtMs = Math.max(this.#freshAtMs ?? Number.NEGATIVE_INFINITY, this.#ledAtMs);
+    this.#freshAtMs = Math.max(this.#freshAtMs, this.#ledAtMs);
     this.#next = undefined;
   }
 
@@ -83,4 +83,9 @@ export class Freshness {
     this.#freshAtMs = this.#next.atMs;
     this.#next = undefined;
   }
+}
+
+/** `atMs` is minus infinity for something that has not happened yet, such as the first quorum of a new leader. */
+function ageSince(atMs: number, nowMs: number): Age {
+  return Number.isFinite(atMs) ? Math.max(0, nowMs - atMs) : "unknown";
 }

@@ -89,6 +89,7 @@ export class ChaosLeases {
         clock,
         prng,
         history: this.#locks,
+        workMsMax: 150,
         hasGoodClock: rate >= 1,
         pause: (ms: number) => clock.pause(ms, signal),
       };

@@ -67,6 +67,8 @@ export interface LockHolder {
   readonly prng: Prng;
   readonly history: LockHistory;
   readonly ttlMs: number;
+  /** The longest usual time before a write. */
+  readonly workMsMax: number;
   /** Whether the holder's clock is at most a tenth slower than the clock of each server. */
   readonly hasGoodClock: boolean;
   /** Lets the holder and its client stand still for this time. */
@@ -89,7 +91,7 @@ export async function holdOnce(holder: LockHolder, signal: AbortSignal): Promise
     history.acquired(lock);
     for (let left = prng.int(1, 3); left > 0; left--) {
       if (prng.chance(1, 6)) await holder.pause(prng.int(ttlMs / 2, 2 * ttlMs));
-      else await new Promise<void>((resume) => clock.after(prng.int(0, ttlMs / 4), resume));
+      else await new Promise<void>((resume) => clock.after(prng.int(0, holder.workMsMax), resume));
       if (holder.hasGoodClock) history.checkTrust(lock);
       await writeGuarded(holder, lock, left);
     }

@@ -2,6 +2,7 @@ import { expect, test } from "bun:test";
 import type { Clock } from "../../src/env/clock.ts";
 import type { Message, NodeId } from "../../src/raft/types.ts";
 import { Freshness } from "../../src/replica/freshness.ts";
+import { ManualClock } from "../rpc/memory-net.ts";
 
 // Goal: the age of a state is never much too low. Method: each rule with numbers that the test sets.
 
@@ -68,4 +69,19 @@ test("a leader that stood still counts from the moment before the pause, also af
   node.isLeader = false;
   node.workedAtMs = undefined;
   expect(node.freshness.ageMs).toBe(30_000);
+});
+
+test("a leader that has heard no quorum yet has an unknown age, and not an endless one that ends the server", () => {
+  let isReady = true;
+  const freshness = new Freshness({
+    clock: new ManualClock(),
+    isReady: () => isReady,
+    appliedIndex: () => 1,
+    quorumAtMs: () => Number.NEGATIVE_INFINITY,
+    workedAtMs: () => 0,
+  });
+  expect(freshness.ageMs).toBe("unknown");
+  isReady = false;
+  freshness.lostLeadership();
+  expect(freshness.ageMs).toBe("unknown");
 });

@@ -31,7 +31,16 @@ export class SimLockHolder {
       clock.pause(ms);
       return resumed;
     };
-    this.#holder = { client, clock, prng, history, ttlMs, hasGoodClock: clockRate >= 1, pause };
+    this.#holder = {
+      client,
+      clock,
+      prng,
+      history,
+      ttlMs,
+      workMsMax: ttlMs / 4,
+      hasGoodClock: clockRate >= 1,
+      pause,
+    };
   }
 
   start(): void {
@@ -48,7 +57,8 @@ export class SimLockHolder {
   /** Gets the lock once more. In a healed cluster this succeeds, because all forgotten keys of the queue expire. */
   probe(): { isDone: boolean } {
     const probe = { isDone: false };
-    const holder = { ...this.#holder, ttlMs: 2000, pause: async () => {} };
+    // A slow clock would renew too late. So the time to live is longer than the whole wait.
+    const holder = { ...this.#holder, ttlMs: 20_000, workMsMax: 10, pause: async () => {} };
     holder.clock.soon(async () => {
       while (!probe.isDone) probe.isDone = await holdOnce(holder, new AbortController().signal);
     });
