@@ -3,15 +3,17 @@ import type { Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 
 const startProblems: Readonly<Record<string, string>> = {
-  ENOENT: "there is no such program; for a line of the shell, write sh -c 'LINE'",
   EACCES: "it is not a file that this user may run; see chmod +x",
   ENOEXEC: "it is not a program; a script needs a first line such as #!/bin/sh",
 };
 
 /** Tells why another program did not start. Returns the exit status that a shell has for this error. */
 export function cannotStart(stderr: Output, program: string, error: unknown): number {
-  if (error instanceof Error && "code" in error && error.code === "ENOENT") return notFound(stderr, program);
-  stderr.write(`kvraft: Cannot start ${JSON.stringify(program)}: ${messageOf(error)}\n`);
+  const code = error instanceof Error && "code" in error ? String(error.code) : "";
+  if (code === "ENOENT") return notFound(stderr, program);
+  stderr.write(
+    `kvraft: Cannot start ${JSON.stringify(program)}: ${startProblems[code] ?? messageOf(error)}\n`,
+  );
   return exitStatus.cannotStart;
 }
 

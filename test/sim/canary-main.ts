@@ -23,7 +23,9 @@ const remembered = from === undefined ? (rememberedSeeds as Record<string, numbe
 const seeds = Array.from({ length: runsMax }, (_, at) => first + at);
 seeds.sort((a, b) => Number(b === remembered) - Number(a === remembered));
 for (const [at, seed] of seeds.entries()) {
-  const { reason } = await runPlan(drawPlan(seed, { kinds, isStatic, hasPrograms, hasLeases, hasWatchers, hasLocks }));
+  const { reason } = await runPlan(
+    drawPlan(seed, { kinds, isStatic, hasPrograms, hasLeases, hasWatchers, hasLocks }),
+  );
   if (reason === undefined) continue;
   console.log(JSON.stringify({ seeds: at + 1, seed, found: reason.split("\n")[0] }));
   process.exit(0);

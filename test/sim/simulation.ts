@@ -294,7 +294,8 @@ export class Simulation implements Observer {
     };
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
-    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders]) client.start();
+    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders])
+      client.start();
     this.#watchers.start();
     return incidents;
   }
