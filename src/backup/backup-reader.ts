@@ -23,8 +23,8 @@ export class BackupReader {
   readonly #checksum: unknown;
 
   /**
-   * Opens the file and reads its description, without a check of the content. Throws NOT_FOUND when the file does not
-   * exist, FORMAT for another format, and CORRUPTION for a file that is not a backup.
+   * Opens the file and reads its metadata, without checking the rows. Throws NOT_FOUND when the file does not exist,
+   * FORMAT for another format, and CORRUPTION for a file that is not a backup.
    */
   constructor(path: string) {
     this.#file = new SqliteBackupReader(path);
@@ -61,11 +61,12 @@ export class BackupReader {
   }
 
   /**
-   * Returns all rows in the order that they have in a store. Throws CORRUPTION for a row with wrong types or numbers, or in
-   * the wrong place.
+   * Yields all rows in the key order of a store. Throws CORRUPTION for a row that has an invalid field or is out of
+   * order.
    */
   *rows(): Generator<SavedRow> {
-    // The keys of the users belong between the other rows. This generator yields nothing after its first use.
+    // In a store, user keys sort between the internal rows. The first `yield* users` exhausts the generator, so later
+    // ones yield nothing.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

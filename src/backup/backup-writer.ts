@@ -8,7 +8,7 @@ import { type Backup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { kindOfRow, type StateRow } from "./state-row.ts";
 
-/** The fields of a backup's description that the caller knows. The writer finds the other fields in the rows. */
+/** The metadata of a backup that the caller supplies. `BackupWriter` derives the other fields of `Backup` from the rows. */
 export interface BackupOrigin {
   readonly clusterId: string;
   readonly index: number;
@@ -18,8 +18,8 @@ export interface BackupOrigin {
 }
 
 /**
- * Writes a backup. The rows of the state must arrive in the order of their keys. The writer does not keep them in
- * memory. The file gets its final name when it is complete and durable. An existing file is never replaced.
+ * Streams the rows of a node's state into a backup file. Rows must be added in key order. The file gets its final name
+ * only when it is complete and durable. An existing file is never replaced.
  */
 export class BackupWriter {
   readonly #file: SqliteBackupWriter;
@@ -43,9 +43,8 @@ export class BackupWriter {
   }
 
   /**
-   * Completes the file and returns the description of the backup. Some fields of the description come from the meta
-   * record: one row with facts about the whole state. Throws CORRUPTION when this row is damaged, or when it is missing
-   * although the state has keys.
+   * Completes the file and returns the backup's metadata. Level, revision and lease clock come from the added row with
+   * the key `metaKey`. Throws CORRUPTION if that row is damaged, or is missing although user keys were added.
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();

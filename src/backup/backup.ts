@@ -1,22 +1,25 @@
 import type { BackupFields } from "../env/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 
-/** The format of a backup without leases and times to live, which older builds read, too; and the format with them. */
+/**
+ * Format numbers of a backup file. Format 3 adds leases and TTLs. Format 2 is still written without them, for older
+ * builds.
+ */
 const plainFormat = 2;
 const lifetimesFormat = 3;
 
-/** The description of a backup, which the file itself contains (FORMAT.md). */
+/** The metadata that a backup file stores about itself (FORMAT.md). */
 export interface Backup {
   readonly clusterId: string;
   /** The index and the term of the last log entry in the state. */
   readonly index: number;
   readonly term: number;
-  /** The level of the state: a number that says which commands and formats the cluster may use (kv/DESIGN.md). */
+  /** The cluster's feature level, which says which commands and formats it may use (kv/DESIGN.md). */
   readonly level: number;
   readonly revision: number;
   /**
-   * The lease time of the last command in the state, in ms. Lease time is a clock of the cluster. It runs only while a
-   * leader works, and never goes back.
+   * The cluster's lease clock at the last applied command, in ms. This clock runs only while there is a leader, and never
+   * goes back.
    */
   readonly clockMs: number;
   readonly keys: number;
@@ -25,7 +28,7 @@ export interface Backup {
   /** The number of leases, and of keys with a time to live. Both are absent in format 2, which has neither. */
   readonly leases?: number;
   readonly expiringKeys?: number;
-  /** The time as text, for example 2026-11-25T08:00:00.000Z. */
+  /** When the backup was made, for example 2026-11-25T08:00:00.000Z. */
   readonly createdAt: string;
   /** The version of the program that wrote the backup. */
   readonly version: string;
@@ -34,7 +37,9 @@ export interface Backup {
 const textNames = ["clusterId", "createdAt", "version"] as const;
 const numberNames = ["index", "term", "level", "revision", "clockMs", "keys", "bytes"] as const;
 
-/** Returns all fields except the checksum, sorted by name. The checksum covers the fields in this order. */
+/**
+ * Returns the metadata as the name-value pairs of a backup file, without `checksum`. They are sorted by name for hashing.
+ */
 export function fieldsOf(backup: Backup): BackupFields {
   const fields = new Map<string, string | number>([["format", plainFormat]]);
   const { leases, expiringKeys = 0 } = backup;
@@ -45,7 +50,7 @@ export function fieldsOf(backup: Backup): BackupFields {
 }
 
 /**
- * Returns the description that the fields contain. Throws FORMAT for another format, and CORRUPTION when a field is
+ * Parses the metadata fields of a backup file. Throws FORMAT for an unknown format, and CORRUPTION when a field is
  * missing or has the wrong type.
  */
 export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Backup {

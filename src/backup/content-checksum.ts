@@ -5,7 +5,7 @@
  *     row     = keyLength u32, key, valueLength u32, value, created u64, modified u64, count u64      little endian
  *     field   = name "=" value LF                                        text, numbers in decimal digits
  *
- * FORMAT.md says how lifetimes and other rows of the state become rows here.
+ * FORMAT.md says how leases, expiry times and internal rows are encoded as a `row`.
  *
  * The fields do not include `checksum` itself. Example: the row "a" = "b", put once at revision 1:
  *
@@ -17,10 +17,7 @@ import type { BackupFields, BackupRow } from "../env/sqlite-backup.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import type { SavedRow } from "./state-row.ts";
 
-/**
- * The size of the buffer that collects small rows. Without the buffer, each row would need a call of the hash function,
- * and for a small row the call itself takes longer than the hashing.
- */
+/** Size of the buffer that batches small rows for hashing. One hash call per row would cost more than the hashing itself. */
 const bufferBytes = 64 * 1024;
 /** The bytes that a row takes besides its key and its value. */
 const overheadBytes = 32;
@@ -54,7 +51,7 @@ export class ContentChecksum {
     for (const number of [created, modified, count]) this.#u64(number);
   }
 
-  /** Adds the fields and returns the checksum. No call may follow. */
+  /** Hashes the backup's metadata after its rows, and returns the SHA-256 in hexadecimal. Must be the last call. */
   finish(fields: BackupFields): string {
     for (const [name, value] of fields) this.#raw(toUtf8(`${name}=${value}\n`));
     this.#flush();

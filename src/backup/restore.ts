@@ -30,23 +30,17 @@ export interface RestoreOptions {
   /** The configuration of the server. Its `dataDir` is the folder to prepare. */
   readonly config: ServerConfig;
   readonly progress: (progress: Progress) => void;
-  /**
-   * The highest level that a backup may have. A level says which commands and formats a cluster may use. Only tests set
-   * this option. Default: the highest level that this build supports.
-   */
+  /** Backups with a higher feature level than this are refused. Only tests set it. Default: `supportedLevel`. */
   readonly level?: number;
 }
 
-/**
- * The store's worker thread writes the rows to the disk. The restore pauses while more bytes than this wait for the
- * worker.
- */
+/** Backpressure: the restore pauses while more than this many bytes of rows are queued for the store's worker thread. */
 const waitingBytesMax = 16 * 1024 * 1024;
 /**
- * Names that a folder without any data may contain:
+ * A data folder that contains only these names is treated as empty:
  *
- * - `LOCK` and `identity.new`: a restore has left them when it was interrupted at its beginning
- * - `lost+found`: every new file system has this folder, and the data folder may be the root of a file system
+ * - `LOCK` and `identity.new`: left by a restore that was interrupted early
+ * - `lost+found`: present if the data folder is the root of a file system
  */
 const namesBefore: readonly string[] = ["LOCK", "identity.new", "lost+found"];
 
@@ -61,9 +55,8 @@ export function checkRestorable({ disk }: RestoreEnv, folder: string): void {
 }
 
 /**
- * Writes a checked backup and its rows into the data folder. Replaces an interrupted restore in this folder. When
- * everything is durable, returns the revision of the restored state: a number that rises with each write. Throws LEVEL
- * when the backup may contain newer formats than this build supports.
+ * Writes a verified backup into the data folder, replacing any interrupted restore there. When everything is durable,
+ * returns the revision at which the new cluster starts. Throws LEVEL if the backup needs a newer build.
  */
 export async function restore(
   checked: CheckedBackup,
@@ -117,8 +110,7 @@ async function makeStore(
   { env, progress }: RestoreOptions,
 ): Promise<void> {
   const outcome = Promise.withResolvers<void>();
-  // The worker may fail, and so reject this promise, before the code below awaits it. Without this line, such a
-  // rejection would end the process.
+  // The store's worker may reject this promise before it is awaited. An unhandled rejection would crash the process.
   outcome.promise.catch(() => {});
   const store = LevelDB.open(env, folder, {
     ...stateRetention,

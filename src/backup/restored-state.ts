@@ -11,16 +11,17 @@ import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { Backup } from "./backup.ts";
 import type { SavedRow, StateRow } from "./state-row.ts";
 
-/** A chunk of rows ends with the row that reaches this number of bytes. */
+/** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
 /**
- * The revision of a cluster is a number that rises with each write. A restored cluster begins at the revision of the backup
- * plus this number. So it does not reuse the revisions of writes that the old cluster made after the backup, unless there
- * were more than this number.
+ * A restored cluster starts at the backup's revision plus this number. This avoids reusing the revisions that the old
+ * cluster assigned after the backup, unless it made even more writes than this.
  */
 const revisionsAhead = 2 ** 32;
-/** The lease time of a restored cluster begins this many milliseconds after that of the backup: see `restoredMeta`. */
+/**
+ * A restore advances the backup's lease clock by this many ms, so that new client sessions start later than all old ones.
+ */
 const clockAheadMs = bornAheadMsMax + 1;
 
 /** Returns the revision at which the restored cluster begins. Throws INVALID_ARGUMENT when it would be too high. */
@@ -36,8 +37,8 @@ export function restoredRevision({ revision }: Pick<Backup, "revision">): number
 }
 
 /**
- * Returns the replicated state of a new cluster that has no members yet: the rows of the backup and the revision. The
- * chunks have the format of leveldb/install/row-chunk.ts, and come in order.
+ * Yields the initial store content of a restored cluster: the backup's rows and a new meta record, but no member list.
+ * The rows come in key order, in the chunk format of leveldb/install/row-chunk.ts.
  */
 export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Generator<Bytes> {
   const writer = new ByteWriter(chunkBytesMax);
@@ -53,7 +54,7 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  // The meta record has its place among the other rows. It leaves this list when it is yielded.
+  // The meta record must be yielded exactly once, in key order. `splice` below empties this list when that happens.
   const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
   for (const row of saved) {
     if (!("storeKey" in row)) {
@@ -67,7 +68,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** Moves the deadline of a lease as far as lease time moves. So the lease has the time that it had left in the backup. */
+/** A restore advances the lease clock. Shifts a lease's deadline by the same amount, to preserve its remaining time. */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
@@ -79,16 +80,11 @@ function restoredLease(value: Bytes): Bytes {
 }
 
 /**
- * Returns the meta record of the restored state. It contains the level, the revision and the clocks. There is no
- * history: the restored revision is the oldest one that can be read.
+ * Encodes the meta record of a restored cluster: its level, revision and clocks. Earlier revisions cannot be read.
  *
- * A session is the numbered writes of one client. By the numbers, the servers recognize a write that a client sends again.
- * The backup does not contain the sessions of the old cluster. So the new cluster must refuse them. Otherwise it could apply
- * a write again that the backup already contains.
- *
- * The birth time of a session shows whether it is old. This is the lease time at which the session began, and lease time is
- * a clock of the cluster. All sessions before the backup were born at `bornFloorMs` or earlier. The lease time of the new
- * cluster starts above `bornFloorMs`, so new sessions are born later.
+ * A backup omits the client sessions, which detect retried writes. The new cluster must therefore refuse the old
+ * sessions, or a retry could apply a write twice. It recognizes them by their start time on the lease clock: they started
+ * at or before `bornFloorMs`, and the new clock starts above it.
  */
 function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;

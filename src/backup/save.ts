@@ -8,19 +8,19 @@ import { BackupWriter } from "./backup-writer.ts";
 import { stateRowOf } from "./state-row.ts";
 import type { StoppedNode } from "./stopped-node.ts";
 
-/** The state of a node, in chunks. The class SnapshotStream of the client library provides it. */
+/** A node's state, streamed from a server as chunks of rows. The client library's `SnapshotStream` implements it. */
 export interface SnapshotSource extends AsyncIterable<Bytes> {
   readonly clusterId: string;
   readonly index: number;
   readonly term: number;
-  /** About the number of bytes in all chunks. */
+  /** Estimated total size of the chunks, for progress reports. */
   readonly bytes: number;
   /** The number of rows in all chunks. It is known after the last chunk. */
   readonly rowCount: number | undefined;
 }
 
 export interface SaveOptions {
-  /** The time as text, for example 2026-11-25T08:00:00.000Z. */
+  /** The creation time to record in the backup, for example 2026-11-25T08:00:00.000Z. */
   readonly createdAt: string;
   /** The version of this program. */
   readonly version: string;

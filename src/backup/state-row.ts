@@ -29,7 +29,7 @@ const leftOut: ReadonlySet<number | undefined> = new Set([
   bootsKey[0],
   eventPrefix,
 ]);
-/** The first bytes of the rows that a backup saves as they are: leases, their keys, and the expiry index. */
+/** Key prefixes of the internal rows that a backup copies unchanged: lease attachments, leases, and the expiry index. */
 export const otherPrefixes: ReadonlySet<number | undefined> = new Set([
   attachedPrefix,
   leasePrefix,
@@ -45,13 +45,10 @@ export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
 }
 
 /**
- * Returns how a backup treats a row. It saves the keys of the users, the rows of `otherPrefixes`, and the meta record: one
- * row with facts about the whole state.
+ * Classifies a store row for a backup. User keys, the meta record and the lease and expiry rows ("other") are saved. Rows
+ * that matter only to the old cluster are left out: members, client sessions, server starts and history events.
  *
- * It leaves out what belongs only to the old cluster: its members (the configuration), the results of its clients'
- * last writes (the sessions), the list of the starts of its server processes (the boots), and the history (the events).
- *
- * Throws FORMAT for an unknown kind of row, so that a backup never leaves out data without an error.
+ * Throws FORMAT for an unknown key prefix, so that a backup never drops data silently.
  */
 export function kindOfRow({ key }: StateRow): "user" | "meta" | "other" | "left out" {
   const [first] = key;

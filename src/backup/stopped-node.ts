@@ -21,7 +21,7 @@ import type { StateRow } from "./state-row.ts";
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
   readonly folder: string;
-  /** Whether to replay the last log entries, too. The node does not know whether they are committed. */
+  /** Whether to also replay the log entries after the node's last known commit index. They may be uncommitted. */
   readonly withUncommitted: boolean;
   /** Receives the lines that a start of the node would print about the log and the store. */
   readonly report: (line: string) => void;
@@ -33,22 +33,19 @@ export interface EntryRange {
   readonly last: number;
 }
 
-/** The largest number of bytes that one read of the log returns. */
+/** `replay` reads the Raft log in slices of at most this many bytes. */
 const sliceBytesMax = 4 * 1024 * 1024;
-/**
- * The size of a log segment that is written here. Opening the log may write to it, but these writes stay in memory. So
- * a small segment is enough.
- */
+/** Segment size for the stopped node's Raft log. It is small because any new segment is only written to memory. */
 const segmentBytesMax = 64 * 1024;
 
 export class StoppedNode {
   readonly clusterId: string;
   /**
-   * The last log entries. The node does not know whether they are committed. Undefined when there are no such entries. The
-   * option `withUncommitted` does not change this range.
+   * The log entries after the node's last known commit index, whether or not they are replayed; undefined if there are
+   * none.
    */
   readonly uncommitted: EntryRange | undefined;
-  /** Reasons to make the backup from the folder of another node instead. Empty when there are none. */
+  /** Warnings that this data folder may have lost writes or hold a wrong state, so another node is a better source. */
   readonly doubts: readonly string[];
   readonly #lock: DiskLock;
   readonly #log: Persister;
@@ -132,7 +129,7 @@ export class StoppedNode {
     return this.#machine.revision;
   }
 
-  /** About the number of bytes in all rows. */
+  /** Estimated size of the store's rows on disk, for progress reports. */
   get bytes(): number {
     const [stored] = this.#store.approximateSizes([{ start: new Uint8Array(0), limit: allKeysEnd }]) as [
       number,
@@ -209,8 +206,8 @@ function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
 }
 
 /**
- * Returns the number of a batch that the log must contain, or 0 when none is known. A batch is a group of log entries that
- * were written together. The log has lost files if it ends before this batch.
+ * Returns the number of a write batch that the Raft log is known to have reached, or 0 if none was recorded. A log that
+ * ends before this batch has lost files.
  */
 function logBatchOf(disk: Disk, folder: string): number {
   try {
