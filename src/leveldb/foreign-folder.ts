@@ -1,9 +1,9 @@
-/** Recognises folders that a store must not touch. The checks only read names, so they come before the lock. */
+/** Recognizes folders that belong to another database or to a server. Only reads file names, so it needs no lock. */
 import type { Disk } from "../env/disk.ts";
 import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { manifestName } from "./folder-names.ts";
 
-/** Each of these names is enough, because the other database may be damaged and wait for its own repair. */
+/** File names of Google's LevelDB. One match identifies such a database, because a damaged one may lack the other files. */
 const googleName = /^(CURRENT|MANIFEST-\d{6,}|\d{6,}\.(ldb|sst))$/;
 
 /**
@@ -29,7 +29,7 @@ export function refuseServerFolder(disk: Disk, folder: string, action: string): 
     disk.exists(`${path}/identity`) &&
     (disk.exists(`${path}/boots`) || disk.exists(`${path}/store/${manifestName}`)) &&
     disk.list(path).includes("identity");
-  // The system resolves ".." after links, so a link to the store of a server is found, too.
+  // The OS follows a symlink before it resolves "..", so this also detects a symlink to a server's store.
   if (!isDataFolder(folder) && !isDataFolder(`${folder}/..`)) return;
   throw new KvraftError(
     "IDENTITY",

@@ -1,9 +1,8 @@
 import type { Bytes } from "../lib/bytes.ts";
 
 /**
- * Returns a 32-bit hash of the bytes from `start` to `end`, which are a key: FNV-1a over two bytes at a time, then the
- * last step of MurmurHash3. The files of runs (sorted sets of rows) contain results of this function, so a different
- * function would need a new file format.
+ * Returns a 32-bit hash of the key at [start, end) of `bytes`: FNV-1a over two bytes at a time, then the MurmurHash3
+ * finalizer. Bloom filters on disk depend on it, so changing it requires a new file format.
  */
 export function hashRange(bytes: Bytes, start: number, end: number): number {
   let hash = 0x811c9dc5 ^ (end - start);

@@ -1,8 +1,8 @@
 import type { Bytes } from "../lib/bytes.ts";
 
 /**
- * Returns the four bytes at `from` as a big-endian number. The key ends at `end`, and missing bytes count as zeros.
- * Most comparisons of two keys need only two such numbers of each key.
+ * Returns four bytes of a key, starting at `from`, as a big-endian number. Pads with zeros after the key's `end`.
+ * Comparing such numbers is faster than comparing keys byte by byte.
  */
 export function headOf(bytes: Bytes, from: number, end: number): number {
   if (end - from >= 4)

@@ -45,10 +45,7 @@ import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-/**
- * Largest number of sealed memtables: they take no more writes, and wait until the worker has stored them. Another
- * memtable takes the writes.
- */
+/** At most this many sealed (immutable) memtables may wait for the worker thread to flush them. */
 const sealedMax = 2;
 /** With `autoFlush`: number of written bytes after which the store checks whether to pause the writer. */
 const pauseEveryBytes = 256 * 1024;
@@ -68,7 +65,7 @@ export class LevelDB {
   readonly #readers = new Set<{ close(): void }>();
   #memtable: Memtable;
   #sequence: number;
-  /** The history floor that the owner has set since the store was opened. */
+  /** The highest floor set by `raiseHistoryFloor` since the store was opened. It may not be in MANIFEST yet. */
   #raisedFloor = 0;
   #stalls = 0;
   #pausedAtBytes = 0;
@@ -109,9 +106,8 @@ export class LevelDB {
     this.#retention = { versioned, dropped };
     this.#autoFlush = options.autoFlush ?? false;
     this.#runsMax = settings.runsMax;
-    // The pool keeps the memory of released memtables for new ones. Its limit is the size of all memtables that can
-    // exist at once. Without the pool, the garbage collector would have to free tens of MiB. That would block the event
-    // loop for several ms.
+    // Reuse the memory of flushed memtables: garbage-collecting tens of MiB would block the event loop for several ms.
+    // The pool is large enough for all memtables that can exist at once.
     this.#pool = new MemtablePool((1 + sealedMax) * memtableBytesMax);
     const cache = new BlockCache(cacheBytesMax);
     this.#cache = cache;
@@ -139,14 +135,14 @@ export class LevelDB {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /** The last log entry that the last installed state includes (see `beginInstall`); {0, 0} if none was installed. */
+  /** The last log entry of the state most recently copied from another store (`beginInstall`); {0, 0} if there was none. */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
 
   /**
-   * The oldest sequence number at which the keys of the range `versioned` can be read. Without such a range this is the
-   * present one.
+   * The oldest sequence number at which the store can still be read. Without the option `versioned` the store keeps no
+   * history, and this equals `sequence`.
    */
   get historyFloor(): number {
     if (this.#retention.versioned === undefined) return this.#sequence;
@@ -163,7 +159,7 @@ export class LevelDB {
     return this.#upkeep.sealed.length < sealedMax;
   }
 
-  /** Whether the worker still has to store a sealed memtable. */
+  /** Whether a sealed (immutable) memtable is still waiting to be flushed. */
   get isSealed(): boolean {
     return this.#upkeep.sealed.length > 0;
   }
@@ -174,19 +170,19 @@ export class LevelDB {
   }
 
   /**
-   * Number of short pieces of work that the worker has finished. If it stays the same while the owner waits for the
-   * worker, the disk probably hangs.
+   * A progress counter: the number of time slices that the worker thread has completed. If it stops rising while work is
+   * pending, the disk probably hangs.
    */
   get workerSlices(): number {
     return this.#upkeep.slices;
   }
 
   /**
-   * How much the owner should slow its writes down: from 0 (not at all) to 1 (stop writing until the number falls). It
-   * rises when the worker falls behind with storing writes or merging runs (sorted sets of rows on disk).
+   * Write backpressure, from 0 (write at full speed) to 1 (stop writing until it falls). It rises when the worker thread
+   * falls behind with flushes or merges.
    */
   get pressure(): number {
-    // A memtable has a fixed largest size. If it is near this size and `seal` is impossible, all writes must wait.
+    // The memtable is near its hard size limit and cannot be sealed yet, so all writes must wait.
     if (this.#memtable.isNearLimit && !this.canSeal) return 1;
     const full = Math.max(1, this.#memtableBytesMax);
     const waiting = this.#memtable.bytes + this.#sealedBytes;
@@ -224,9 +220,9 @@ export class LevelDB {
   }
 
   /**
-   * Returns the versions of `key`, newest first: the present one, and those that reads at the history floor or above can
-   * see. `sequence` leaves out the versions after this sequence number. A key outside of the range `versioned` has only
-   * one version. Use the result in a loop, or close it. Throws as `get` does.
+   * Iterates over the retained versions of `key`, newest first, back to the one that was current at `historyFloor`.
+   * Versions after `options.sequence` are skipped. A key outside the `versioned` range has only one version. Consume the
+   * result in a loop, or close it. Throws as `get` does.
    */
   versions(key: Bytes, options?: ReadOptions): KeyVersions {
     this.#checkOpen();
@@ -255,8 +251,8 @@ export class LevelDB {
   }
 
   /**
-   * Deletes `key`. If the key does not exist, reads show no difference. The sequence number, durability, requirements
-   * and errors are as for `put`.
+   * Deletes `key`. A missing key is not an error. The sequence number, durability, requirements and errors are as for
+   * `put`.
    */
   delete(key: Bytes, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);
@@ -279,10 +275,9 @@ export class LevelDB {
   }
 
   /**
-   * Returns an iterator over the present state, or over the state that `options` selects. Later writes do not change
-   * what it shows. At first the iterator is on no key: call a seek method. The caller must `close` it, because it keeps
-   * memory and files in use. `ReadOptions` lists the errors of this call. The iterator's methods throw CORRUPTION or
-   * IO_ERROR, as `get` does.
+   * Returns an iterator over the present state, or over the state that `options` selects. Later writes do not affect it.
+   * Call a seek method first. The caller must `close` it, because it keeps memory and files in use. `ReadOptions` lists
+   * the errors of this call. The iterator's methods throw CORRUPTION or IO_ERROR, as `get` does.
    */
   newIterator(options?: IteratorOptions): MergingIterator {
     this.#checkOpen();
@@ -372,14 +367,14 @@ export class LevelDB {
     this.#upkeep.finishCompactions();
   }
 
-  /** Begins the work of `compactRange` for the files and the sealed memtables, and returns at once. */
+  /** Starts `compactRange` in the background and returns at once. Writes that are not sealed yet are left out. */
   beginCompactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
     if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
     this.#upkeep.beginCompaction({ begin: begin && copyBytes(begin), end: end && copyBytes(end) });
   }
 
-  /** Whether work of `beginCompactRange` is left. False if the worker has failed (see `failure`). */
+  /** Whether a compaction started by `beginCompactRange` is still pending. False if the worker has failed. */
   get isCompacting(): boolean {
     return this.#upkeep.isCompacting;
   }
@@ -390,9 +385,9 @@ export class LevelDB {
   }
 
   /**
-   * Returns a scan, which reads the durable state in chunks for another store to install. It leaves out writes that are
-   * only in memory, and the rows of `LevelDBOptions.dropped` if it is without history. The caller must `close` the scan,
-   * because it keeps files in use.
+   * Starts a scan that reads the on-disk state in chunks, for another store to install. Unflushed writes are left out.
+   * Without `withHistory`, so are the rows that match the option `dropped`. The caller must `close` the scan to release
+   * its files.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();
@@ -423,8 +418,8 @@ export class LevelDB {
   }
 
   /**
-   * Tells the store whether there are few writes now. If so, the worker merges more, so that less unneeded data stays
-   * on the disk. Does nothing if the worker has failed.
+   * Tells the store whether the write load is low. While it is, the worker merges more eagerly to reclaim disk space.
+   * Does nothing if the worker has failed.
    */
   rest(isResting: boolean): void {
     this.#checkOpen();
@@ -432,8 +427,8 @@ export class LevelDB {
   }
 
   /**
-   * Raises the history floor: earlier states cannot be read any more. A number that is not above the present floor
-   * changes nothing, and a number above the last sequence number counts as that number.
+   * Discards the history before `sequence`: earlier states can no longer be read. The floor never goes down, and is
+   * capped at the last sequence number.
    *
    * The new floor becomes durable with the next `seal` or `flush`. Only then does the worker begin to free the space of
    * the old versions. If a crash comes first, the old floor is valid again, and no version is missing.
@@ -465,7 +460,7 @@ export class LevelDB {
     });
   }
 
-  /** Returns about how many bytes of the store's files each range of keys takes up. Rows in memory do not count. */
+  /** Estimates the bytes on disk for each range of keys. Unflushed writes are not included. */
   approximateSizes(ranges: readonly Range[]): number[] {
     this.#checkOpen();
     return ranges.map((range) => approximateSize(this.#upkeep.runs.runs, range));
@@ -542,8 +537,8 @@ export class LevelDB {
   }
 
   /**
-   * Returns the sequence number at which to read; Infinity if `options` names none. `key` is the key to read; undefined
-   * for an iterator.
+   * Returns `options.sequence`, or Infinity (the newest state) if it is unset. Throws if `key` cannot be read at that
+   * sequence number. Iterators pass no `key`.
    */
   #sequenceOf(options: ReadOptions | undefined, key?: Bytes): number {
     const sequence = options?.sequence;
@@ -563,7 +558,7 @@ export class LevelDB {
     this.#memtable.beginWrite();
   }
 
-  /** Ends a write with `autoFlush`: seals the memtable if it is full, and pauses the writer if the worker is behind. */
+  /** Runs after each write with `autoFlush`: seals a full memtable, and pauses the writer if the worker is behind. */
   #endWrite(): void {
     if (this.isFull) {
       if (!this.canSeal) this.#stalls++;

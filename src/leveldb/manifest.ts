@@ -45,20 +45,19 @@ export interface Applied {
   readonly term: number;
 }
 
-/** A file of a run. It contains at least one row. */
+/** MANIFEST's description of one table file (`NNNNNN.run`). Such a file has at least one row. */
 export interface TableFile {
   readonly number: number;
   readonly rows: number;
   readonly bytes: number;
   readonly blocks: number;
   /**
-   * The checksum of the footer, the last block of the file. The footer contains another checksum, which is computed from
-   * the checksums of all other blocks.
+   * The checksum of the file's footer. It identifies the whole file, because the footer covers all other block checksums.
    */
   readonly checksum: number;
   readonly smallest: Bytes;
   readonly largest: Bytes;
-  /** The rows that become garbage when the history floor rises. */
+  /** How many bytes of the file become garbage as history is discarded, by history floor (run/aging.ts). */
   readonly aging: readonly AgingBytes[];
   /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
   readonly isPacked?: true;
@@ -83,16 +82,16 @@ export interface RunState {
 }
 
 /**
- * A merge that has begun and is not complete. It goes through the keys in ascending order. The output contains the keys
- * that were merged, and the inputs contain the others. In the list of runs the output comes after its inputs.
+ * An unfinished merge. It moves keys in ascending order from the input runs to the output run. In `Manifest.runs`, the
+ * output comes after its inputs.
  */
 export interface MergeState {
   /** Ids of the runs that are merged, newest first. They are adjacent in the list of runs. */
   readonly inputs: readonly number[];
   readonly output: number;
   /**
-   * Whether the inputs include the oldest run. Then no older version is left that a tombstone must hide, and the merge
-   * drops tombstones. Runs that are added during the merge are newer, so this does not change.
+   * Whether the inputs include the store's oldest run. If so, the merge can drop tombstones, because no older run has
+   * values for them to hide.
    */
   readonly isBottom: boolean;
 }
@@ -105,14 +104,14 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last log entry in the state of the last install; {0, 0} if there was no install. An install replaces the whole
-   * state by that of another store. The owner's log may begin after this entry.
+   * The last log entry of the state most recently installed from another store; {0, 0} if there was none. The Raft log
+   * need not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */
   readonly runs: readonly RunState[];
   readonly merges: readonly MergeState[];
-  /** Present for ever after a repair has changed the store. The store may then lack writes from before `applied`. */
+  /** Set permanently once a repair has changed the store. Such a store may have lost writes that were durable. */
   readonly isRepaired?: true;
 }
 
@@ -187,7 +186,7 @@ export function encodeManifest(manifest: Manifest): Bytes {
   return writer.take();
 }
 
-/** Returns the oldest format that can describe the store, so that as many versions as possible can open the store. */
+/** Returns the oldest MANIFEST format that can describe the store, so that older releases can open it if possible. */
 function formatOf(manifest: Manifest): number {
   const files = filesOf(manifest);
   if (manifest.isRepaired === true || files.some(({ isPacked }) => isPacked)) return flagsFormat;
@@ -243,7 +242,7 @@ export function decodeManifest(bytes: Bytes, path: string): Manifest {
   return decodeBody(reader, format);
 }
 
-/** Whether the bytes begin as a MANIFEST does. An empty file counts, too. */
+/** Whether `bytes` starts with MANIFEST's magic number. Also true for a truncated magic number or an empty file. */
 export function beginsAsManifest(bytes: Bytes): boolean {
   return bytes.subarray(0, magic.length).every((byte, at) => byte === magic[at]);
 }

@@ -15,11 +15,11 @@ export interface LevelDBOptions {
    */
   readonly paranoidChecks?: boolean | undefined;
   /**
-   * Whether a store may be opened that a repair has changed. Such a store may lack writes from before `applied`, so a
-   * member of a cluster must never use it. Default: false.
+   * Whether to open a store that `repairStore` has changed. Such a store may have lost durable writes, so a cluster
+   * member must never use it. Default: false.
    */
   readonly acceptsRepaired?: boolean;
-  /** How the blocks of new files are made smaller. The store reads files of all kinds. Default: "none". */
+  /** The block compression for new files. Existing files are readable with any setting. Default: "none". */
   readonly compression?: Compression | undefined;
   /** The level of zstd, from 1 (fastest) to 22 (smallest). Default: 1. */
   readonly compressionLevel?: number | undefined;
@@ -29,8 +29,7 @@ export interface LevelDBOptions {
    */
   readonly blockBytes?: number | undefined;
   /**
-   * Size of the Bloom filter of new files, in bits for each key, from 0 (no filter) to 64. Default: 10, with which a
-   * file is searched in vain for about 1 % of the keys that it lacks.
+   * Bloom filter bits per key in new files, from 0 (no filter) to 64. Default: 10, which gives about 1 % false positives.
    */
   readonly filterBitsPerKey?: number | undefined;
   /**
@@ -40,8 +39,7 @@ export interface LevelDBOptions {
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
   readonly cacheBytesMax?: number | undefined;
   /**
-   * When a new file has this many bytes, the store completes it and continues in the next file. For large amounts of
-   * data the store uses a higher limit, so that there are not too many files.
+   * Target size of a table file, in bytes. Large merges and installs write larger files, to keep the file count low.
    *
    * A merge writes one file at a time, and removes old files as soon as all their rows are copied. So it needs temporary
    * disk space for only a few files. Default: an eighth of `memtableBytesMax`, but at most 8 MiB.
@@ -53,17 +51,15 @@ export interface LevelDBOptions {
    */
   readonly runsMax?: number | undefined;
   /**
-   * The keys that can be read in the past. Their old versions stay while a read at the history floor (the oldest
-   * sequence number that can be read) or above can see them. `raiseHistoryFloor` raises the floor. Default: no keys, and
-   * only the present state can be read.
+   * The key range that supports historical reads (`ReadOptions.sequence`). Old versions of these keys are kept until
+   * `raiseHistoryFloor` discards them. Default: no keys.
    *
-   * A store must always be opened with the same range. If it is opened without a range and then written, its past is
-   * lost: the history floor becomes the present.
+   * Always open a store with the same range. Opening it without one and then writing discards all its history.
    */
   readonly versioned?: VersionedRange | undefined;
   /**
-   * Rows that become useless as the history floor rises. The store drops them at any time after the floor has passed the
-   * sequence number at which they were written. Requires keys outside of `versioned`. Default: none.
+   * A key prefix whose rows are discarded together with old history. The store may drop such a row at any time after
+   * `historyFloor` has passed the row's sequence number. The prefix must be outside `versioned`. Default: none.
    */
   readonly dropped?: DroppedRows | undefined;
   /**
@@ -73,8 +69,8 @@ export interface LevelDBOptions {
    */
   readonly autoFlush?: boolean;
   /**
-   * Called with the last durable sequence number when the folder is locked, and before `open` removes left-over files. The
-   * owner throws if its log does not continue this state.
+   * Lets the caller abort `open`, by throwing, if its write-ahead log does not continue from `sequence`, the store's last
+   * durable write. Called after the folder is locked and before leftover files are removed.
    */
   readonly checkLog?: (sequence: number) => void;
   /** Called each time a sealed memtable has become durable, after `applied` has changed. */
@@ -92,9 +88,9 @@ export interface ReadOptions {
   /** Reads the state of this snapshot instead of the present state. */
   readonly snapshot?: Snapshot;
   /**
-   * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer
-   * kept, and INVALID_ARGUMENT when the number is larger than the last one. In a state before the present one, an
-   * iterator shows only the keys of the range `versioned`, and a read of another key throws COMPACTED.
+   * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept,
+   * and INVALID_ARGUMENT when the number is larger than the last one. Past states cover only the `versioned` range: an
+   * iterator skips other keys, and a `get` of one throws COMPACTED.
    */
   readonly sequence?: number;
   /** Whether blocks that are read from files go into the cache. Default: true for one key, false for an iterator. */
@@ -105,13 +101,13 @@ export interface ReadOptions {
 
 export interface IteratorOptions extends ReadOptions {
   /**
-   * Whether the iterator also shows deleted keys. If not, one call of `next()` may have to skip many deleted keys,
-   * which takes time. Deleted keys that a merge has already removed are never shown. Default: false.
+   * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,
+   * which otherwise may skip many of them. Default: false.
    */
   readonly showsDeletions?: boolean;
   /**
-   * Whether the memory of keys and values is used again after `close`. If so, the caller must not keep them longer, and
-   * long scans cause less garbage. Default: false.
+   * Whether the iterator's buffers are recycled on `close`, which reduces garbage collection. If so, the keys and values
+   * that it returned are invalid after `close`. Default: false.
    */
   readonly reusesMemory?: boolean;
 }

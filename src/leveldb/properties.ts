@@ -1,8 +1,8 @@
 /**
  * The properties of a store, by name, as in LevelDB's `GetProperty`.
  *
- * LevelDB's properties describe levels, so each run (a sorted set of rows) is shown as a level. The newest run is level
- * 0. The last level, 6, shows all older runs together.
+ * This store has sorted runs instead of levels. The six newest runs are reported as levels 0 to 5, and the rest as level
+ * 6.
  */
 import { type Bytes, compareBytes, fromUtf8Strict, toHex } from "../lib/bytes.ts";
 import type { Run } from "./run/run.ts";
@@ -69,7 +69,7 @@ export function propertyOf(name: string, state: StoreState): string | undefined 
   }
 }
 
-/** Returns about how many bytes of the store's files a range of keys takes up. Rows in memory do not count. */
+/** Estimates the bytes on disk for a range of keys. Unflushed writes are not included. */
 export function approximateSize(runs: readonly Run[], range: Range): number {
   let bytes = 0;
   for (const run of runs)
@@ -102,7 +102,10 @@ function bytesOf(run: Run): number {
   return run.parts.reduce((sum, { table }) => sum + table.file.bytes, 0);
 }
 
-/** Returns LevelDB's table of compactions as text. Level 0 shows the work of flushes, and level 1 the work of merges. */
+/**
+ * Formats the `leveldb.stats` table. The time and bytes of flushes are listed under level 0, those of merges under level
+ * 1.
+ */
 function stats(state: StoreState): string {
   const { work } = state;
   const lines = [

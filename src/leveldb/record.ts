@@ -18,9 +18,9 @@
 import { type Bytes, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 
-/** Says when a key ends by itself. The store only keeps these fields. Its owner deletes the key. */
+/** The lease and the expiry time of a key. The store only records them; its caller must delete expired keys. */
 export interface Lifetime {
-  /** The id of the lease with which the key ends, 16 hexadecimal digits. Absent when the key has no lease. */
+  /** The id of the lease that the key is attached to, as 16 hexadecimal digits. Absent when the key has no lease. */
   readonly lease?: string | undefined;
   /** The time at which the key expires, in ms since 1970. Absent when the key has no time to live. */
   readonly expires?: number | undefined;
@@ -55,8 +55,8 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
 }
 
 /**
- * What is known about the puts of a key since the key was created. A put after a deletion creates the key again.
- * `StoredRecord` explains the fields.
+ * The sequence number at which a key was created (or recreated after a deletion), and its number of versions since.
+ * Unless `isComplete`, both may lack earlier puts in older memtables or runs.
  */
 export interface Life {
   readonly created: number;
@@ -64,7 +64,7 @@ export interface Life {
   readonly isComplete: boolean;
 }
 
-/** A life that `readLife` can fill again and again, so that a scan creates no object for each key. */
+/** A writable `Life`. Scans let `readLife` refill one such object instead of allocating one per key. */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
 const recordFormat = 1;
@@ -118,7 +118,7 @@ export function writePutHeader(target: Bytes, offset: number, life: Life, lifeti
   }
 }
 
-/** Adds those fields of `lifetime` that are present to a new record, and returns the record. */
+/** Sets `lease` and `expires` on `record`, each only if it is defined. Returns the same `record`. */
 export function withLifetime<Fields extends object>(
   record: Fields,
   { lease, expires }: Lifetime,
@@ -212,7 +212,7 @@ export function readLife(bytes: Bytes, start: number, end: number, life: Mutable
   if (at > end) throw new DecodeError("a record ends inside its header");
 }
 
-/** Says whether a record is a tombstone. If not, says where its value is. */
+/** The output of `readStored`: a record's metadata, and the offsets of its value in the encoded bytes. */
 interface StoredPlace extends MutableLife {
   isDeleted: boolean;
   valueStart: number;
@@ -265,9 +265,9 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 }
 
 /**
- * Adds the puts that the next older record of the key (`older`) has counted to those of `newer`. Example: 2 puts in
- * `newer` and 3 others in `older` give 5. A complete `newer` stays as it is. If there is no older record, or if it is a
- * tombstone, no put is missing, and the result is complete.
+ * Combines `created` and `count` of a key's record with those of its record in the next older memtable or run. Example:
+ * counts of 2 and 3 give 5. Returns `newer` unchanged if it already covers all puts (`isComplete`). If `older` is missing
+ * or a tombstone, there are no earlier puts, and the result is marked complete.
  */
 export function foldLife(
   newer: Life,
@@ -276,8 +276,8 @@ export function foldLife(
   if (newer.isComplete) return newer;
   if (older === undefined || older.isTombstone)
     return { created: newer.created, count: newer.count, isComplete: true };
-  // Puts with the same sequence number are one version. Some of them may be in the newer record, and others in the
-  // older one. Then both records have counted this version, so subtract one.
+  // Puts with the same sequence number are one version. If a flush came between them, both records have counted that
+  // version, so subtract one.
   const shared = newer.created === older.sequence ? 1 : 0;
   return { created: older.created, count: older.count + newer.count - shared, isComplete: older.isComplete };
 }

@@ -1,5 +1,5 @@
 /**
- * Says which data of the past a store keeps. It is plain data, because the store's worker is another thread.
+ * Settings for which old versions a store keeps. They are plain data, so that they can be posted to the worker thread.
  *
  * The **history floor** is the oldest sequence number at which the store can be read. Only the owner of the store raises
  * it (`LevelDB.raiseHistoryFloor`).
@@ -13,13 +13,13 @@ export interface VersionedRange {
   readonly end?: Bytes | undefined;
 }
 
-/** Rows that are dropped when they were written before the history floor. Their keys begin with the byte `prefix`. */
+/** Selects rows by the first byte of their key. Merges drop these rows once they are older than the history floor. */
 export interface DroppedRows {
   readonly prefix: number;
 }
 
 export interface Retention {
-  /** For these keys, the store keeps each old version that a read at the history floor or above can see. */
+  /** The key range whose old versions are kept, so that it can be read at any sequence number from the history floor on. */
   readonly versioned?: VersionedRange | undefined;
   readonly dropped?: DroppedRows | undefined;
 }

@@ -2,7 +2,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { LevelDBOptions } from "./options.ts";
 import { type Compression, defaultLayout, type TableLayout } from "./run/table-layout.ts";
 
-/** The sizes and limits of a store: its options after the check, with defaults for the missing ones. */
+/** The sizes and limits of a store: its validated options, with defaults filled in. */
 export interface Settings {
   readonly memtableBytesMax: number;
   readonly cacheBytesMax: number;

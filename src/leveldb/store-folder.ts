@@ -1,4 +1,4 @@
-/** The work on a store's folder before the store is open, and the removal of a store. */
+/** Locks, creates and checks a store's folder for `LevelDB.open`, and removes the store's files for `LevelDB.destroy`. */
 import type { DiskLock } from "../env/disk.ts";
 import { KvraftError } from "../lib/error.ts";
 import { findingsOf } from "./check/check-store.ts";
@@ -50,7 +50,7 @@ export function openFolder<Store>(
   }
 }
 
-/** See `LevelDB.destroy`. */
+/** Implements `LevelDB.destroy`. `removeOwnersFiles` lets the caller delete its own files while the folder is locked. */
 export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?: () => void): void {
   if (env.disk.list(folder).length === 0) return;
   refuseForeignFolder(env.disk, folder, "destroy");

@@ -28,7 +28,7 @@ export class WriteBatch {
   readonly #writer = new ByteWriter();
   #count = 0;
 
-  /** Makes a batch from a copy of the result of `encoded`. Throws DecodeError if the bytes are not a batch. */
+  /** Rebuilds a batch from bytes that `encoded()` returned, and copies them. Throws DecodeError if they are malformed. */
   static decode(bytes: Bytes): WriteBatch {
     const batch = new WriteBatch();
     readOperations(bytes, batch);
@@ -84,7 +84,7 @@ export class WriteBatch {
       this.#add(key);
       if (value !== undefined) this.#add(value);
     } catch (error) {
-      // The memory has run out, or the caller has moved its bytes to another thread.
+      // Roll back the partly written operation. Copying can fail when memory runs out or the caller's buffer is detached.
       this.#writer.shorten(length);
       throw error;
     }

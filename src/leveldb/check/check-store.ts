@@ -1,7 +1,6 @@
 /**
- * Checks a whole store that is not open, and changes nothing. It reads MANIFEST (the list of the store's files) and
- * every row of all files. It checks that a read would find the key of each row. `LevelDB.open` stops at the first
- * damage. This check goes on and reports all damage.
+ * Verifies a closed store without changing it. Reads MANIFEST and every row of every file, and checks that a lookup would
+ * find each key. Unlike `LevelDB.open`, it continues after damage and reports all of it.
  */
 import type { Disk } from "../../env/disk.ts";
 import type { Tables } from "../../env/tables.ts";
@@ -38,7 +37,7 @@ export interface StoreCheck {
   readonly findings: readonly Finding[];
   /** Files that a crash has left over. The next open removes them. */
   readonly leftovers: readonly string[];
-  /** Files that do not belong to a store. */
+  /** Files in the folder whose names a store does not use. */
   readonly strangers: readonly string[];
   /** Undefined if MANIFEST is missing or cannot be read. */
   readonly store: StoreSummary | undefined;
@@ -51,7 +50,7 @@ export interface CheckEnv {
 
 /**
  * Checks the store in a folder, and yields the progress in bytes. The result lists each damage as a `Finding`. Throws
- * only if the folder cannot be listed. An earlier repair is a finding, too, unless `acceptsRepaired` is true.
+ * only if the folder cannot be listed. A store that was once repaired is reported, too, unless `acceptsRepaired` is true.
  */
 export function* checkStore(
   env: CheckEnv,
@@ -75,7 +74,7 @@ export function* checkStore(
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
-/** Runs `checkStore` to its end, and returns the present damage. */
+/** Runs `checkStore` to completion and returns the damage found. An earlier repair is not reported as damage. */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
   const check = checkStore(env, folder, true);
   for (;;) {
@@ -99,8 +98,7 @@ function findManifest(
     const wanted = error.code === "FORMAT" ? "a format that this program knows" : "a whole MANIFEST";
     if (error.code !== "NOT_FOUND")
       findings.push({ code: error.code, file, found: problemOf(error), wanted });
-    // The data of a store is in the files of its runs (sorted sets of rows). If there are no such files, the folder
-    // contains no store, and nothing is wrong. If there are some, there was also a MANIFEST, and it was lost.
+    // MANIFEST is missing. If the folder has `.run` files, it was lost. Otherwise there is simply no store here.
     else if (runs > 0)
       findings.push({
         code: "CORRUPTION",
@@ -127,9 +125,8 @@ function summaryOf(manifest: Manifest): StoreSummary {
 }
 
 /**
- * Finds the files that MANIFEST does not name. If one of them is the file of a run (a sorted set of rows), it is a
- * leftover. But if MANIFEST is missing or cannot be read, every run may contain data of the store. Then the result
- * contains no files of runs.
+ * Classifies the files that MANIFEST does not list, as crash leftovers or as unrelated files (`strangers`). Without a
+ * readable MANIFEST, no `.run` file is called a leftover, because any of them may hold live data.
  */
 function othersOf(
   folder: string,
@@ -154,8 +151,8 @@ function othersOf(
 // ---- MANIFEST ----
 
 /**
- * Finds contradictions in MANIFEST. Its checksum is right, so the disk has not changed it: a bug in the program has
- * written the contradictions.
+ * Reports inconsistencies within MANIFEST, such as duplicate file numbers. Its checksum has already passed, so they
+ * indicate a bug and not disk damage.
  */
 function checkRuns(manifest: Manifest, folder: string, findings: Finding[]): void {
   const { runs, merges, nextNumber, applied, logStart, sequence, historyFloor } = manifest;

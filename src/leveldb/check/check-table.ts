@@ -14,13 +14,13 @@ import { rowsOf } from "../run/packed-block.ts";
 import { printableKey } from "../run/table.ts";
 import { chainSeed, decodeFooter, metaBlocks, type TableFooter } from "../run/table-footer.ts";
 
-/** Number of blocks that are checked between two yields. This takes about a millisecond. */
+/** `checkTable` yields its progress after this many blocks, which take about a millisecond to check. */
 const blocksPerStep = 64;
 
-/** The place of a finding in a file. */
+/** Where in a file damage was found. */
 type Place = Pick<Finding, "block" | "lastBlock" | "key">;
 
-/** A problem that one or more rows have. It becomes one finding, at the place of the first row that has it. */
+/** One kind of damage that `count` rows share. It is reported once, with the location of the first such row. */
 interface RowProblem {
   count: number;
   readonly place: Place;
@@ -29,8 +29,8 @@ interface RowProblem {
 }
 
 /**
- * Checks every block and every row in one file of a run (a sorted set of rows), and does not stop at damage. Yields the
- * number of blocks that were checked.
+ * Checks every block and row of one table file, and appends all damage to `findings`. Yields its progress as the number
+ * of blocks checked so far.
  */
 export function* checkTable(
   tables: Tables,
@@ -49,10 +49,7 @@ class TableCheck {
   readonly #sequenceMax: number;
   readonly #findings: Finding[];
   #blocks: TableBlocks | undefined;
-  /**
-   * Adjacent damaged blocks with the same problem, which become one finding. Undefined if no damaged block is left to
-   * report.
-   */
+  /** Consecutive damaged blocks with the same error that are not reported yet. They become a single finding. */
   #badRange: { from: number; to: number; code: Finding["code"]; found: string } | undefined;
   #badBlocks = 0;
   readonly #problems = new Map<string, RowProblem>();
@@ -60,10 +57,7 @@ class TableCheck {
   #filter: Bytes | undefined;
   #index: BlockIndex | undefined;
   #chain = chainSeed;
-  /**
-   * Totals of the rows that were read. At the end they are compared with the totals in the footer, the last block of
-   * the file.
-   */
+  /** Running totals of the rows read. After the last row they are compared with the totals in the file's footer. */
   #rows = 0;
   #keys = 0;
   #contentBytes = 0;

@@ -25,19 +25,17 @@ export interface ScanOptions {
   /** Keys at or above this one are left out. */
   readonly limit?: Bytes | undefined;
   /**
-   * Whether the scan also returns the older versions and the deletions that a read at the history floor or above can
-   * see. Otherwise it returns only the newest version of each key that exists. Default: false.
+   * Whether the scan also returns the old versions and deletions that the store keeps for historical reads. Otherwise it
+   * returns only the newest version of each existing key. Default: false.
    */
   readonly withHistory?: boolean | undefined;
 }
 
 /**
- * Reads the durable state of a store in chunks: all keys that exist, in order, with their newest versions or with their
- * history. It is the state of the last MANIFEST (the list of the store's files) before the scan began. Writes that were
- * only in memory are left out.
+ * Streams the on-disk content of a store as chunks of rows in key order, for a backup or another replica. It reads the
+ * files that MANIFEST listed when the scan was created. Unflushed writes are left out.
  *
- * The scan keeps its files until `close`. So it does not matter if the store replaces them by others during the scan.
- * The scan has only one block of each run (a sorted set of rows) in memory.
+ * The scan holds these files open until `close`, so later merges do not affect it. It buffers only a few blocks per run.
  */
 export class DurableScan {
   /** The last log entry whose effects the state contains. */
@@ -67,7 +65,7 @@ export class DurableScan {
   #isAtLimit = false;
   #isClosed = false;
 
-  /** Prepares a scan. `retention` is that of the store. `closed` is called once, on `close`. */
+  /** `retention` says which old versions the scanned store keeps. The callback `closed` is called once, by `close`. */
   constructor(
     runs: readonly Run[],
     { applied, sequence, historyFloor }: Manifest,
@@ -76,8 +74,8 @@ export class DurableScan {
     closed: (scan: DurableScan) => void,
   ) {
     this.historyFloor = withHistory ? historyFloor : sequence;
-    // The scan reads all runs, so it may leave out tombstones (`isBottom`). Without history it also leaves out the rows
-    // that only history needs.
+    // The scan merges all runs, so it can drop tombstones (`isBottom`). A `historyFloor` of Infinity also drops all old
+    // versions.
     this.#rules = { ...retention, isBottom: true, historyFloor: withHistory ? historyFloor : Infinity };
     this.applied = applied;
     this.sequence = sequence;

@@ -7,17 +7,13 @@ import type { TableLayout } from "../run/table-layout.ts";
 import type { InstallReport, InstallState } from "./install-messages.ts";
 import { oldestIsTombstone, type PreviousRow, RowChunk } from "./row-chunk.ts";
 
-/**
- * The worker writes rows in slices of `sliceMs`. After this many rows it looks at the clock, to see whether the slice
- * is over.
- */
+/** `work` checks whether its time slice (`sliceMs`) is over after every this many rows. */
 const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * The worker begins a new file when the present one has at least `tableBytesMax` bytes, and at least 1/32 of the bytes
- * of all files before it. So later files are larger, and even a large store has few files. Example: if `tableBytesMax`
- * is 8 MiB, a store of 3 GB has about 110 files.
+ * An install starts a new file when the current one reaches both `tableBytesMax` and 1/32 of the bytes of all earlier
+ * files. Growing sizes keep the file count low: about 110 files for 3 GB if `tableBytesMax` is 8 MiB.
  */
 const filePartOfAll = 32;
 
@@ -32,8 +28,8 @@ export interface InstallBuildOptions {
 }
 
 /**
- * The worker's part of an install, which replaces the whole state of a store. Writes chunks of rows into the files of a
- * new run (a sorted set of rows), in short slices of work.
+ * Writes the rows received from another store into the files of a new run, which will replace this store's content. Runs
+ * in the worker thread, in short time slices.
  */
 export class InstallBuild {
   readonly install: number;
@@ -41,13 +37,13 @@ export class InstallBuild {
   readonly #options: InstallBuildOptions;
   readonly #writer: RunWriter;
   readonly #chunks: Bytes[] = [];
-  /**
-   * Reads the first chunk in `#chunks`, and stands on the next row to write. Undefined if the worker has not begun to
-   * read that chunk.
-   */
+  /** The reader of `#chunks[0]`, positioned at the next row to write; undefined until that chunk is started. */
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
-  /** The lowest sequence number of a version that hides an older one. It must be above the history floor. */
+  /**
+   * The lowest sequence number at which a received version was overwritten. `#end` rejects the rows if this is not above
+   * the history floor, because the sender should have dropped that version.
+   */
   #newerMin = Infinity;
   #chunksTaken = 0;
   #filesBytes = 0;
@@ -93,9 +89,8 @@ export class InstallBuild {
   }
 
   /**
-   * Writes rows into files for about 4 ms. Returns undefined if there are more rows to write or to receive. At the end
-   * it returns the state that `finish` was called with. Throws DecodeError if the rows are damaged; then only `abandon`
-   * may follow.
+   * Writes queued rows into files for about 4 ms. Once `finish` was called and all rows are written, returns the argument
+   * of `finish`; until then, undefined. Throws DecodeError for damaged rows; then only `abandon` may follow.
    */
   work(): InstallState | undefined {
     const untilMs = this.#env.monotonicMs() + sliceMs;
@@ -118,7 +113,7 @@ export class InstallBuild {
     this.#rows = rows;
     if (rows.isValid) {
       const { bytes, keyStart, keyEnd, recordEnd, sequence, newerSequence } = rows;
-      // Infinity: a new key begins here. A file may end only between two keys.
+      // A row without a newer version starts a new key. Only there may a new file begin.
       if (newerSequence === Infinity) this.#endFullFile();
       else if (newerSequence < this.#newerMin) this.#newerMin = newerSequence;
       this.#writer.add(bytes, keyStart, keyEnd, recordEnd, sequence);

@@ -28,8 +28,8 @@ export type InstallOrder =
   | { readonly step: "abandon"; readonly install: number };
 
 /**
- * A message from the worker to the store about an install, which replaces the whole state of the store. It does not
- * report success: the message `installed` in upkeep-messages.ts does that.
+ * The worker's progress or failure report while it installs another store's state. Success is reported separately, by
+ * `installed` in upkeep-messages.ts.
  */
 export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }

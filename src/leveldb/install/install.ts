@@ -23,7 +23,7 @@ export interface InstallStore {
   send(order: InstallOrder): void;
   /** Throws the worker's error if the worker has failed. */
   check(): void;
-  /** Asserts that the state is newer than everything in the store. */
+  /** Asserts that the state to install is at a later log entry than the store, and not at a lower sequence number. */
   checkNewer(state: InstallState): void;
   built(file: TableFile): void;
   /** Closes and removes files that were built for this install. */
@@ -65,17 +65,16 @@ export class Install {
    */
   add(rows: Bytes): void {
     this.#checkTaking();
-    // Copy the rows into shared memory. If they were in normal memory, sending the message would copy them again, which
-    // would take this thread several times as long.
+    // Copy the rows into shared memory. Posting ordinary memory to the worker would copy it several times more slowly.
     const shared = new Uint8Array(new SharedArrayBuffer(rows.length));
     shared.set(rows);
     this.#store.send({ step: "add", install: this.number, rows: shared });
   }
 
   /**
-   * Begins to replace the content of the store by the rows that were added. `state` describes the rows, and must be
-   * newer than the state of the store. Until `installed` or `refused` is called, the owner may read but must not write,
-   * seal or flush. Throws as `add` does.
+   * Call after the last `add`. Tells the worker to replace the store's content by the added rows. `state` must be newer
+   * than the store. Until the hook `installed` or `refused` is called, the store may be read but not written, sealed or
+   * flushed. Throws as `add` does.
    */
   finish(state: InstallState): void {
     this.#checkTaking();
@@ -86,8 +85,8 @@ export class Install {
   }
 
   /**
-   * Ends the install (the replacement of the store's state) and leaves the store unchanged. Does nothing if the install
-   * has ended. Requires that `finish` was not called.
+   * Cancels the install and leaves the store unchanged. Does nothing if it is already over. Not allowed while
+   * `isFinishing`.
    */
   abandon(): void {
     if (this.isOver) return;
@@ -96,15 +95,12 @@ export class Install {
     this.#giveUp();
   }
 
-  /**
-   * Ends the install (the replacement of the store's state), because the store closes. Later calls of `add` and
-   * `finish` throw CLOSED.
-   */
+  /** Called when the store closes. Later calls of `add` and `finish` throw CLOSED. */
   close(): void {
     this.#phase = "closed";
   }
 
-  /** Handles a message of the worker about this install (replacement of the store's state). */
+  /** Handles a progress or failure report from the worker thread. */
   receive(report: InstallReport): void {
     switch (report.step) {
       case "taken":
@@ -122,7 +118,7 @@ export class Install {
     }
   }
 
-  /** Ends the install (the replacement of the store's state), because the store now has the new state. */
+  /** Called when the store has switched to the new state. Marks the install as over and calls the `installed` hook. */
   installed(): void {
     this.#phase = "over";
     this.#hooks.installed();

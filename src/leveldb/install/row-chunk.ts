@@ -24,7 +24,7 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 /** Largest size of the three varints before a key, in bytes. */
 const rowHeaderBytesMax = 24;
 
-/** A key that exists, and its newest version. Neither is copied: their bytes are in the memory of the chunk. */
+/** A decoded row of a chunk. `key` and `record` point into the chunk's memory and are not copies. */
 export interface LiveRow extends FoundVersion {
   readonly key: Bytes;
 }
@@ -40,7 +40,7 @@ export function* decodeRows(bytes: Bytes, hasHistory = false): IterableIterator<
   }
 }
 
-/** What is needed of a row to check that the next row follows it in order. */
+/** The last row of the previous chunk, kept to check that the next chunk continues in sort order. */
 export interface PreviousRow {
   readonly key: Bytes;
   readonly sequence: number;
@@ -105,7 +105,7 @@ export class RowChunk implements RowSource {
       throw new DecodeError("the metadata of a row is incomplete or wrong");
   }
 
-  /** Checks that the row follows the previous one, whose key is at [start, end) of `other`. */
+  /** Throws DecodeError unless the current row may follow the previous row, whose key is at [start, end) of `other`. */
   #follow(other: Bytes, start: number, end: number, sequence: number, isTombstone: boolean): void {
     const order = this.#compareKey(other, start, end);
     if (order < 0) throw new DecodeError("rows do not ascend by key");
@@ -154,8 +154,8 @@ export class RowChunkWriter implements RowSink {
   }
 
   /**
-   * Returns the first rows that were added, in at most `bytesMax` bytes, or one row that is larger. The caller owns the
-   * memory. The other rows stay for the next chunk.
+   * Removes and returns as many buffered rows as fit into `bytesMax`, or the first row alone if it is larger. The caller
+   * owns the returned memory.
    */
   take(bytesMax: number): Bytes {
     const ends = this.#ends;

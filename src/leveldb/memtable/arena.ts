@@ -50,7 +50,7 @@ export class Arena {
   /** The same chunks as 32-bit words. */
   readonly words: Uint32Array[] = [];
   readonly #pool: ChunkPool;
-  /** The number of the chunk that is being filled. */
+  /** Index in `chunks` of the chunk that is being filled; -1 if there is none yet. */
   #filling = -1;
   #used = 0;
   #limit = 0;
@@ -66,8 +66,8 @@ export class Arena {
   }
 
   /**
-   * Whether more than half of the possible chunks are in use. Then the store should seal the memtable, so that it takes
-   * no more writes. The other half is for the writes that still come before the seal.
+   * Whether the arena has used more than half of its `chunksMax` chunks, so the memtable should be sealed. The other half
+   * is headroom for writes that arrive until then.
    */
   get isNearLimit(): boolean {
     return this.chunks.length > chunksMax / 2;

@@ -1,9 +1,8 @@
 /**
  * A leaf of a memtable's index: up to `leafPlaces` addresses of entries, in the order of their keys.
  *
- * Beside each address stands the **head** of its key: the next eight bytes after those that all keys of the leaf share.
- * `high` and `low` contain it as two numbers. Example: if all keys begin with `user/`, the head of `user/alexander` is
- * `alexande`.
+ * For fast comparisons, `high` and `low` cache the **head** of each key: the eight bytes after the leaf's common prefix.
+ * Example: if all keys begin with `user/`, the head of `user/alexander` is `alexande`.
  */
 export interface Leaf {
   /** Number of leading bytes that all keys of the leaf share. */
@@ -12,15 +11,12 @@ export interface Leaf {
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
   /**
-   * Eight bytes of the leaf's first key, as two numbers. A search compares them to find the right leaf. The leading
-   * bytes that the first keys of all leaves share are left out.
-   *
-   * Leaf 0 does not use these two fields, and its first key does not count for the shared bytes. A search takes leaf 0
-   * when no other leaf begins before the version that it looks for.
+   * Eight bytes of the leaf's first key, as two numbers, cached for the binary search over leaves. They start after the
+   * prefix that the leaves' first keys share. Unused in leaf 0, which that search never compares.
    */
   firstHigh: number;
   firstLow: number;
-  /** The leaf belongs to a slab (see `LeafSlab`). This is the number of that slab in the index. */
+  /** Which `LeafSlab` holds this leaf's memory, as a position in the slab list of `MemtableIndex`. */
   slab: number;
   readonly slabPlace: number;
   count: number;
@@ -29,19 +25,19 @@ export interface Leaf {
 export const leafPlaces = 256;
 const leavesPerSlab = 64;
 const wordBytes = 4;
-/** Size of one place of a leaf: an address and a head of eight bytes. */
+/** Bytes per entry of a leaf: a 4-byte address and 8 cached bytes of the key. */
 const placeBytes = 3 * wordBytes;
 const slabBytes = leavesPerSlab * leafPlaces * placeBytes;
 
 /**
- * A slab is a group of leaves that are allocated together. A later memtable uses the whole group again. The addresses
- * are in shared memory, so that the worker can read them.
+ * A group of memtable index leaves that are allocated together and reused by later memtables. Their entry addresses are
+ * in shared memory, so that the worker thread can read them for a flush.
  */
 export class LeafSlab {
   readonly addresses: SharedArrayBuffer;
   readonly leaves: readonly Leaf[];
 
-  /** The first slab of an index has one leaf, because small stores are common. */
+  /** `isFirst` marks a memtable's first slab, which gets only one leaf so that small stores use little memory. */
   constructor(isFirst: boolean) {
     const count = isFirst ? 1 : leavesPerSlab;
     const leafBytes = leafPlaces * wordBytes;
@@ -62,8 +58,8 @@ export class LeafSlab {
 }
 
 /**
- * Keeps the slabs of released memtables for new ones. Without the pool, the garbage collector would have to free them.
- * It might do so late, because it rarely looks at objects that live as long as slabs do.
+ * Keeps the index slabs of released memtables for reuse. The garbage collector would be slow to free such long-lived
+ * objects.
  */
 export class LeafPool {
   readonly #free: LeafSlab[] = [];

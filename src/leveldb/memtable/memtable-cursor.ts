@@ -7,9 +7,8 @@ import type { Memtable } from "./memtable.ts";
 import type { Place } from "./memtable-index.ts";
 
 /**
- * A cursor over the keys of a memtable. Each version of a key has a stamp: the number of the write that made it. The
- * cursor sees only versions whose stamp is at most `stamp` and whose sequence number is at most `sequence`. Requires
- * that `stamp` is pinned (`Memtable.pin`), so that these versions stay. Later writes do not move the cursor.
+ * A cursor over the keys of a memtable as of one moment. It ignores versions written after `stamp` (the memtable's write
+ * counter) or above `sequence`. `stamp` must be pinned with `Memtable.pin`. Later writes do not move the cursor.
  */
 export class MemtableCursor implements Cursor {
   readonly #memtable: Memtable;
@@ -76,8 +75,8 @@ export class MemtableCursor implements Cursor {
   nextVersion(): boolean {
     const { index, memory } = this.#memtable;
     const { key, sequence } = this;
-    // The place may have moved since the last call. Versions with the same sequence number are one version, and the
-    // newest of them counts.
+    // Search again, because inserts may have shifted the index since the last call. `sequence - 1` skips earlier writes
+    // with the same sequence number, which the current version has replaced.
     this.#go(index.placeOf(key, this.#stamp, sequence - 1));
     const address = index.at(this.#place);
     const isFound = address !== -1 && memory.compareKey(address, key, 0) === 0;
@@ -106,8 +105,7 @@ export class MemtableCursor implements Cursor {
   }
 
   seek(target: Bytes): void {
-    // The versions of a key are sorted from new to old. Infinity is newer than every version, so this place is before
-    // all versions of the target.
+    // Versions of a key sort from new to old, so searching for version Infinity lands before all versions of `target`.
     this.#go(this.#memtable.index.placeOf(target, Infinity, Infinity));
     this.#settleForward();
   }
@@ -138,8 +136,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Moves from a version of `key` to the next key. Most keys have few versions, so the method first tries the next places
-   * one by one, and then searches for the end of the versions.
+   * Moves past the remaining versions of `key` to the next key. Most keys have few versions, so it tries a few single
+   * steps before it falls back to a binary search.
    */
   #skipForward(key: Bytes): void {
     const { index, memory } = this.#memtable;
@@ -147,8 +145,7 @@ export class MemtableCursor implements Cursor {
       index.forward(this.#place);
       const address = index.at(this.#place);
       if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // The versions of a key are sorted from new to old. The number of a write (its stamp) is never as low as -1, so
-      // this place is after all versions of the key.
+      // Versions of a key sort from new to old, so searching for version -1 lands after all of them.
       if (steps === 4) {
         this.#go(index.placeOf(key, -1, -1));
         break;
@@ -158,8 +155,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Selects the newest visible version of the key at the present place. If there is none, the cursor is blind on this
-   * key. Requires that the place is that of the newest version, or of a visible one.
+   * Moves to the newest visible version of the key at `#place`, or sets `isBlind` if all its versions are too new.
+   * `#place` must be at the key's newest version or at a visible one.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);
@@ -167,7 +164,7 @@ export class MemtableCursor implements Cursor {
     else this.#settleBackward();
   }
 
-  /** Does the same as `#settleForward`, from the place of any version of the key. */
+  /** From any version of a key, moves to its newest visible version. Sets `isBlind` if all its versions are too new. */
   #settleBackward(): void {
     const { index, memory } = this.#memtable;
     const address = index.at(this.#place);

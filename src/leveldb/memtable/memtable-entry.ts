@@ -3,8 +3,8 @@
  *
  *     entry = keyLength:u32 recordLength:u32 sequenceLow:u32 sequenceHigh:u32 stamp:u32 key record
  *
- * Key and record have the same format and order as in a run (a sorted set of rows on disk). The stamp is the number of
- * the write that made the entry. Each memtable counts its own writes.
+ * Key and record have the same format and order as on disk. `stamp` is the memtable's write counter when the entry was
+ * made.
  */
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
@@ -73,7 +73,10 @@ export class EntryMemory {
     return value;
   }
 
-  /** Reads the entry without a copy. A later memtable will use the memory again. */
+  /**
+   * Points `row` at the entry's key and value, and fills in its metadata. The bytes are valid until the memtable is
+   * released.
+   */
   readRow(address: number, row: ShownRow): void {
     const words = this.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;
@@ -84,7 +87,7 @@ export class EntryMemory {
     readStored(row.bytes, row.keyEnd, row.keyEnd + words[at + 1]!, row);
   }
 
-  /** Reads what the record knows about the life of its key. */
+  /** Reads `created`, `count` and `isComplete` from the entry's record into `life`. */
   readLife(address: number, life: MutableLife): void {
     const words = this.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;
@@ -109,9 +112,8 @@ export class EntryMemory {
   }
 
   /**
-   * Compares the first `length` bytes of the entry's key with those of `key`. The result is negative if the entry's
-   * bytes are smaller. Requires that the entry's key has at least `length` bytes. If `key` is shorter and its bytes are
-   * equal, `key` is smaller.
+   * Compares the first `length` bytes of the entry's key with those of `key`; negative if the entry sorts first. The
+   * entry's key must have at least `length` bytes, but `key` may be shorter.
    */
   compareStart(address: number, key: Bytes, length: number): number {
     const chunk = this.chunks[address >>> offsetBits]!;
@@ -121,11 +123,11 @@ export class EntryMemory {
       const difference = chunk[start + at]! - key[at]!;
       if (difference !== 0) return difference;
     }
-    // All bytes of `key` up to `length` are equal. The entry's key is not shorter than `length`.
+    // No byte differs. If `key` is shorter than `length`, it is a prefix of the entry's key and sorts first.
     return key.length < length ? 1 : 0;
   }
 
-  /** Returns how many leading bytes the entry's key and `key` share. Counts at most `most` bytes. */
+  /** Returns the length of the common prefix of the entry's key and `key`, capped at `most`. */
   sharedWith(address: number, key: Bytes, most: number): number {
     const chunk = this.chunks[address >>> offsetBits]!;
     const start = (address & offsetMask) + entryHeaderBytes;

@@ -1,10 +1,9 @@
 /**
- * The index keeps the addresses of a memtable's entries in order: by key, and the newest version of a key first.
+ * The sorted index of a memtable: the addresses of its entries, by key and then newest version first.
  *
- * It is a list of leaves with up to 256 places each. A binary search finds the leaf, and a second one finds the place
- * in the leaf. Most comparisons need only the head of a key, which stands beside the key's address: its first eight
- * bytes after those that all keys of the leaf share. The addresses are in shared memory. So the worker can read them
- * without a copy when it builds a run (a sorted set of rows on disk).
+ * It is a list of leaves with up to 256 entries each. One binary search finds the leaf, and a second one the entry. A
+ * leaf caches eight bytes of each key, which decide most comparisons. The addresses are in shared memory, so that the
+ * worker thread can flush the memtable without copying them.
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
@@ -15,19 +14,15 @@ import type { EntryMemory } from "./memtable-entry.ts";
 const headBytes = 8;
 
 /**
- * The leaves, in a form that can be sent to another thread. A slab is a group of leaves that are allocated together.
- * `leaves` has three numbers for each leaf: the number of its slab, its place in the slab, and the number of its
- * entries.
+ * A memtable's index in a form that can be posted to the worker thread. `slabs` holds the entry addresses. `leaves` has
+ * three numbers per leaf, in key order: its slab, its position in that slab, and its entry count.
  */
 export interface IndexParts {
   readonly slabs: readonly SharedArrayBuffer[];
   readonly leaves: Uint32Array;
 }
 
-/**
- * The place of an entry in the index: the number of the leaf, and the place in the leaf. It is valid until the next
- * insertion, which changes `epoch`.
- */
+/** A position in a memtable's index: a leaf, and a slot in that leaf. Any insertion invalidates it. */
 export interface Place {
   leaf: number;
   place: number;
@@ -40,16 +35,13 @@ export class MemtableIndex {
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
   /**
-   * Number of leading bytes that the first keys of all leaves share. Leaf 0 does not count: a search takes it when no
-   * other leaf begins before the version that it looks for.
+   * Length of the prefix that the first keys of all leaves share. Leaf 0 is excluded, because `#leafOf` never compares
+   * it.
    */
   #shared = Infinity;
   /** Number of leaves that are in use in the last slab. The next new leaf comes from there. */
   #slabUsed = 0;
-  /**
-   * The place that the last call of `#seek` has found. It is in two fields and not in a new object, so that a put
-   * creates no garbage.
-   */
+  /** The result of the last `#seek`: a leaf and a slot in it. Kept in fields so that a put allocates no result object. */
   #leaf = 0;
   #place = 0;
 
@@ -64,9 +56,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of a version of the key; -1 if there is none. It is the newest version whose stamp (the number
-   * of its write in this memtable) is at most `stamp`, and whose sequence number is at most `sequence`. Remembers its
-   * place for `insertFound` and `replaceFound`.
+   * Returns the address of the newest version of `key` that is not after `stamp` (the memtable's write counter) or
+   * `sequence`; -1 if there is none. Remembers the position for `insertFound` and `replaceFound`.
    */
   find(key: Bytes, stamp: number, sequence: number): number {
     this.#seek(key, stamp, sequence);
@@ -107,8 +98,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Replaces the version that the last call of `find` has found. `address` is the address of the new version. Requires
-   * the same as `insertFound`.
+   * Replaces the newest version of a key by the entry at `address`. Must directly follow the `find` that returned that
+   * version.
    */
   replaceFound(address: number): void {
     const leaf = this.#leaves[this.#leaf]!;
@@ -174,10 +165,7 @@ export class MemtableIndex {
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
   }
 
-  /**
-   * The place after the last entry of a leaf is also the first place of the next leaf. This function returns the second
-   * form. Example: if leaf 0 has 5 entries, its place 5 becomes place 0 of leaf 1. Any other place is unchanged.
-   */
+  /** Turns a position just past the end of a leaf into the start of the next leaf, if any. Other positions are unchanged. */
   #normalized(place: Place): Place {
     if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return place;
     return { leaf: place.leaf + 1, place: 0 };
@@ -227,7 +215,7 @@ export class MemtableIndex {
       const middle = (first + last + 1) >>> 1;
       const leaf = this.#leaves[middle]!;
       const difference = leaf.firstHigh - high || leaf.firstLow - low;
-      // Most comparisons look only at the leaf itself, because each further object may be a cache miss.
+      // Read the full key only if the bytes cached in the leaf are equal, because that read may miss the CPU cache.
       const isBefore =
         difference === 0
           ? this.#isBefore(leaf.addresses[0]!, key, shared + headBytes, stamp, sequence)
@@ -239,10 +227,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Whether an entry comes before the place that `#seek` looks for: its key is smaller than `key`, or it is a version
-   * of `key` with a higher stamp (number of its write) than `stamp`, or a higher sequence number than `sequence`.
-   * Requires that the first `from` bytes of both keys are equal. If a key has fewer than `from` bytes, its missing
-   * bytes count as zeros.
+   * Whether the entry at `address` sorts before the search target: it has a smaller key, or is a version of `key` newer
+   * than `stamp` or `sequence`. Skips the first `from` bytes of the keys, which must be equal (with zero padding).
    */
   #isBefore(address: number, key: Bytes, from: number, stamp: number, sequence: number): boolean {
     const order = this.#memory.compareKey(address, key, from);
@@ -281,8 +267,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Splits a full leaf, in which `#seek` has just found a place, into two. Returns the leaf that contains this place
-   * now.
+   * Splits a full leaf in two before an insert. Updates the insert position (`#leaf`, `#place`), and returns the half
+   * that contains it.
    */
   #split(leaf: Leaf): Leaf {
     const half = leafPlaces >>> 1;

@@ -5,10 +5,7 @@ import { leafPlaces } from "./leaf-slab.ts";
 import type { MemtableParts } from "./memtable.ts";
 import { type EntryMemory, entryHeaderBytes } from "./memtable-entry.ts";
 
-/**
- * Reads the rows of a sealed memtable (one that takes no more writes) in order. The worker writes these rows into a
- * run, a sorted set of rows on disk.
- */
+/** Reads the rows of a sealed (immutable) memtable in key order, for a flush to disk. */
 export class MemtableSource implements RowSource {
   isValid = true;
   bytes: Bytes = emptyBytes;

@@ -1,7 +1,7 @@
 /**
- * A memtable contains the newest writes, in shared memory. A put copies the key and the value once, in the format of a
- * run (a sorted set of rows on disk), and inserts their address into an index that is sorted by key. So a flush needs
- * no sorting and no encoding, and the worker reads the memory without a copy.
+ * A memtable contains the newest writes, in shared memory. A put copies the key and the value once, in their on-disk
+ * format, and inserts their address into an index that is sorted by key. So a flush needs no sorting and no encoding, and
+ * the worker reads the memory without a copy.
  *
  * Each write has a **stamp**: its number in this memtable. An iterator or snapshot sees only the writes up to the stamp
  * at which it was made. Sequence numbers are not enough for this, because several writes may have the same one.
@@ -35,10 +35,7 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/**
- * The pool has one limit for the memory of keys and values, and another one for the memory of indexes. The second limit
- * is this fraction of the first. With small values an index needs this much.
- */
+/** Size of the pool for memtable indexes, as a fraction of the pool for keys and values. Sized for small values. */
 const leavesPart = 1 / 4;
 
 /**
@@ -57,8 +54,8 @@ export class MemtablePool {
 }
 
 /**
- * The metadata for the first put of a key in this memtable: the memtable has counted no earlier puts of the key.
- * `isComplete` is false, because older memtables or runs may contain puts of the key.
+ * The initial version count of a key that is new to this memtable. It is marked incomplete, because older memtables or
+ * runs may hold earlier puts of the key.
  */
 const firstLife = { created: 0, count: 0, isComplete: false };
 
@@ -66,15 +63,13 @@ export class Memtable {
   readonly memory: EntryMemory;
   readonly index: MemtableIndex;
   readonly #arena: Arena;
-  /** The keys whose older versions stay, because the store can be read at earlier sequence numbers. */
+  /** The key range whose overwritten versions are kept for historical reads. */
   readonly #versioned: VersionedRange | undefined;
   #entries = 0;
   #stamp = 0;
-  /**
-   * One number for each reader (such as an iterator or a snapshot): the last write that it sees. The numbers ascend.
-   */
+  /** For each open iterator or snapshot, the write counter (`#stamp`) at which it reads. In ascending order. */
   readonly #pins: number[] = [];
-  /** Used again for each put. */
+  /** Scratch object for a key's metadata, reused by every put to avoid an allocation. */
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
   #isDone = false;
 
@@ -98,9 +93,8 @@ export class Memtable {
   }
 
   /**
-   * Whether more than half of the possible addresses, or of the possible numbers of writes (stamps), are in use. Then
-   * the store should seal the memtable, which ends its writes. The other half is for the writes that come before the
-   * store does that.
+   * Whether the memtable has used more than half of its address space or of its 32-bit write counter, and should be
+   * sealed. The other half is headroom for writes that arrive until then.
    */
   get isNearLimit(): boolean {
     return this.#arena.isNearLimit || this.#stamp > stampMax / 2;
@@ -143,8 +137,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the address of the newest version of the key that has at most the stamp `stamp` (the number of a write in
-   * this memtable) and the sequence number `sequence`; -1 if there is none.
+   * Returns the address of the newest version of `key` that is not after `stamp` (a result of `pin`) or `sequence`; -1 if
+   * there is none.
    */
   find(key: Bytes, stamp = stampMax, sequence = Infinity): number {
     return this.index.find(key, stamp, sequence);
@@ -156,18 +150,15 @@ export class Memtable {
   }
 
   /**
-   * Keeps the present state for a reader, such as an iterator or a snapshot. Returns its stamp: the number of the last
-   * write that the reader sees. The versions that the reader sees stay until `unpin` is called with this stamp.
+   * Preserves the current versions of all keys for an iterator or snapshot, until `unpin`. Returns the memtable's write
+   * counter (the stamp), which identifies this state.
    */
   pin(): number {
     this.#pins.push(this.#stamp);
     return this.#stamp;
   }
 
-  /**
-   * Keeps a state for one more reader. `stamp` is the number that `pin` has returned for this state. Requires that
-   * another reader still uses the state.
-   */
+  /** Adds another reader of the state for which `pin` returned `stamp`. That state must still be pinned. */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
     assert(place !== -1, "only a pinned stamp is pinned again");
@@ -228,7 +219,7 @@ export class Memtable {
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;
     if (length > 0 && this.#pins[length - 1]! >= this.memory.stamp(address)) return true;
-    // Two versions with the same sequence number are one version, and the newer one counts.
+    // History keeps one version per sequence number, so a write with the same number replaces the old version.
     return (
       this.#versioned !== undefined &&
       sequence > this.memory.sequence(address) &&
@@ -237,16 +228,13 @@ export class Memtable {
   }
 
   /**
-   * Returns the metadata of the earlier puts of a key, before a new put with the sequence number `sequence`. `older` is
-   * the address of the key's newest version. The caller then adds 1 to `count` for the new put.
-   *
-   * Puts with the same sequence number count as one. So if the newest version has the same sequence number as the new
-   * put, the returned `count` does not include that version.
+   * Returns the creation number and version count of a key before a put at `sequence`. `older` is the address of the
+   * key's newest version. If that version has the same sequence number, the put replaces it, so `count` excludes it.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);
     assert(sequence >= olderSequence, "sequence numbers of a key never go back");
-    // The life of a tombstone has no puts, and is complete.
+    // If `older` is a tombstone, this reads a count of 0, so the put creates the key anew.
     const life = this.#life;
     this.memory.readLife(older, life);
     if (olderSequence === sequence && life.count > 0) life.count--;

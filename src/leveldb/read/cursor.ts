@@ -3,26 +3,23 @@ import type { MutableLife } from "../record.ts";
 import type { ShownRow } from "./shown-row.ts";
 
 /**
- * A position in one memtable or one run (one or several sorted files). A valid cursor stands on a key, and shows the
- * newest version of this key that its reader may see. It also stops on deleted keys, because the iterator that combines
- * all cursors must know them: a deletion hides the versions of the key in older runs.
+ * Iterates over the keys of one memtable or one run, giving the newest version of each key as of the reader's snapshot.
+ * It also stops at tombstones, which `MergingIterator` needs to hide the values in older runs.
  *
- * A reader of the past may see no version of a key that was written later. The cursor stops on such a key, too, and is
- * **blind** there. If it skipped these keys, one call could take seconds, because there may be millions of them.
+ * It even stops at keys whose versions are all newer than the snapshot, and sets `isBlind` there. Skipping millions of
+ * such keys in one call could take seconds.
  */
 export interface Cursor {
   readonly isValid: boolean;
-  /** Whether all versions of the current key are too new for the reader. Then the key counts as deleted. */
+  /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
-  /**
-   * The current key. Only a valid cursor has a key. All members below, except the seeks, require a valid cursor, too.
-   */
+  /** The current key. This and all members below, except the seek methods, require `isValid`. */
   readonly key: Bytes;
-  /** The sequence number of the version that the cursor shows. */
+  /** The sequence number of the version at the cursor. */
   readonly sequence: number;
   isTombstone(): boolean;
   value(): Bytes;
-  /** Compares the current key with another one, as `compareBytes` does. Creates no view of the key. */
+  /** Same as `compareBytes(this.key, key)`, but without allocating. */
   compareKey(key: Bytes): number;
   /**
    * Reads the key and the version into `row`, without a copy. The row is valid until the cursor moves or the store

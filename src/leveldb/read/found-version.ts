@@ -27,8 +27,8 @@ export function valueIn(version: FoundVersion | undefined): Bytes | undefined {
 }
 
 /**
- * Returns the value and the metadata of a key; undefined if there is no version, or if the newest one is a tombstone.
- * `newestFirst` contains the newest version of the key in each layer (memtable or run). Stops when all puts are counted.
+ * Combines the newest versions of a key from each memtable and run into its current value and metadata. Reads older ones
+ * only as far as needed to compute `created` and `count`. Returns undefined if the key is missing or deleted.
  */
 export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undefined {
   let newest: (StoredRecord & { sequence: number }) | undefined;
@@ -48,9 +48,8 @@ export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undef
 }
 
 /**
- * Returns the newest version of a key in a memtable that the caller may see; undefined if there is none. Every write in
- * a memtable has a number, its stamp. The caller sees no write after `stamp`, and no version above `sequence`.
- * `sequence` alone is not enough, because several writes may have the same sequence number.
+ * Returns the newest version of `key` in a memtable; undefined if there is none. Ignores versions written after `stamp`
+ * (a result of `Memtable.pin`) or above `sequence`.
  */
 export function versionIn(
   memtable: Memtable,
@@ -63,7 +62,10 @@ export function versionIn(
   return { sequence: memtable.memory.sequence(address), record: memtable.record(address) };
 }
 
-/** Returns the newest version of the key in the sealed memtables and the runs, if there is one. Both are newest first. */
+/**
+ * Returns the newest version of `key` outside the active memtable, if any. `sealed` and `runs` must be ordered newest
+ * first.
+ */
 export function newestBelow(
   sealed: readonly { readonly memtable: Memtable }[],
   runs: readonly Run[],
@@ -103,7 +105,7 @@ export interface FoundExpiry {
   readonly valueBytes: number;
 }
 
-/** Reads the expiry in the newest version of a key. The layers are newest first. */
+/** Looks up the expiry time and value length of `key`. `sealed` and `runs` must be ordered newest first. */
 export function expiryIn(
   memtable: Memtable,
   sealed: readonly { readonly memtable: Memtable }[],

@@ -5,7 +5,7 @@ import type { Cursor } from "./cursor.ts";
 import { ShownRow } from "./shown-row.ts";
 import type { View } from "./view.ts";
 
-/** One version of a key. `value` is empty and the numbers are 0 if this version is a deletion. */
+/** One version of a key. For a deletion, `value` is empty, and `created` and `count` are 0. */
 export interface KeyVersion extends Lifetime {
   readonly sequence: number;
   readonly isDeleted: boolean;
@@ -19,7 +19,7 @@ export interface KeyVersion extends Lifetime {
 export interface VersionBounds {
   /** Versions with a higher sequence number are left out. */
   readonly sequence: number;
-  /** The last version is the one that a read at this sequence number sees. Older ones are left out. */
+  /** Iteration stops after the version that was current at this sequence number. */
   readonly floor: number;
 }
 
@@ -30,31 +30,30 @@ interface NewestInLayer extends Life {
 }
 
 /**
- * The versions of a key, newest first, down to the one that a read at the history floor sees. A deletion is left out if
- * no older value follows. So the versions do not depend on the merges that have run.
+ * Iterates over the versions of one key, newest first, back to the one that was current at the history floor. Deletions
+ * with no older value are omitted, so that the result is the same whether or not a merge has dropped them.
  *
- * The versions are read one by one. They keep memory and files in use until the last one was read, a loop over them was
- * left, or `close` was called.
+ * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
 export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   readonly #view: View;
   readonly #key: Bytes;
   readonly #bounds: VersionBounds;
   readonly #closed: (versions: KeyVersions) => void;
-  /** The cursors that stand on a version of the key, newest layer first. Undefined before the first version is read. */
+  /** One cursor per memtable or run with unread versions of the key, newest first. Created by the first `next`. */
   #cursors: Cursor[] | undefined;
   /**
-   * For each of these cursors, the newest version in the next older layer. Its puts are added to the counts of this
-   * layer.
+   * `#below[n]` summarizes the key's versions in the memtables and runs older than `#cursors[n]`. It is needed to compute
+   * `created` and `count` across all of them.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
-  /** Deletions that are shown only if an older value follows. */
+  /** Deletions that are held back until an older value of the key is found. Without one, they are never returned. */
   readonly #waiting: KeyVersion[] = [];
   readonly #ready: KeyVersion[] = [];
   #previous = Infinity;
   #state: "open" | "ended" | "closed" = "open";
 
-  /** Shows the versions of `key` in `view`. At the end it releases the view and calls `closed`. */
+  /** Takes ownership of `view`. When the iterator is exhausted or closed, it releases `view` and calls `closed`. */
   constructor(view: View, key: Bytes, bounds: VersionBounds, closed: (versions: KeyVersions) => void) {
     this.#view = view;
     this.#key = copyBytes(key);
@@ -83,7 +82,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     }
   }
 
-  /** Ends a loop over the versions. */
+  /** Closes the iterator. A `for...of` loop calls this when it exits early. */
   return(): IteratorResult<KeyVersion, undefined> {
     this.close();
     this.#state = "ended";
@@ -123,12 +122,12 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     return this.#ready.shift();
   }
 
-  /** Returns the next older version that a read at the floor or above can see. */
+  /** Returns the next older version; undefined if none is left, or if the rest was overwritten at or before `floor`. */
   #nextKept(cursors: Cursor[]): KeyVersion | undefined {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;
       const { sequence } = cursor;
-      // A flush between two writes with the same sequence number has split one version into two. The newer one counts.
+      // Two writes with the same sequence number both survive if a flush came between them. Skip the older one.
       const version = sequence < this.#previous ? this.#versionAt(cursor) : undefined;
       this.#previous = sequence;
       if (!cursor.nextVersion()) {

@@ -12,49 +12,46 @@ export interface ShownState {
   readonly sequence: number;
   readonly range: VersionedRange | undefined;
   readonly showsDeletions: boolean;
-  /** Whether the memory of keys and values is used again after `close`. */
+  /** Whether `close` recycles the iterator's buffers, which invalidates the keys and values that it returned. */
   readonly reusesMemory: boolean;
   readonly fillCache: boolean;
 }
 
 /**
- * An iterator over the keys of a store. It shows the store as it was when the iterator was made, also after later
- * writes, flushes and merges. At first the iterator is invalid: it stands on no key. The caller must `close` it,
- * because it keeps memory and files in use.
+ * Iterates over the keys of a store as of the iterator's creation, unaffected by later writes, flushes and merges. Call a
+ * seek method first, and `close` afterwards to release memory and files.
  *
- * The iterator has one cursor for each layer (a memtable or a run). Each layer that contains the current key has its
- * cursor on this key, so that `record` can read all of them without a search. The newest layer that is not blind has the
- * current version (see `Cursor`). If all are blind, the key did not exist yet, and it counts as deleted.
- * All other cursors are past the current key, in the direction of the iterator. When the iterator turns around, they are
- * on the wrong side of the current key. So `next` and `prev` first move them to the other side.
+ * It merges one cursor per memtable and run. Every cursor that has the current key is positioned on it, and the newest
+ * one with a visible version supplies the value. If none has a visible version, the key is treated as deleted. All other
+ * cursors are ahead in the direction of travel, so a change of direction must reposition them.
  */
 export class MergingIterator {
   readonly #view: View;
   /** Whether the iterator also stops on deleted keys. Otherwise it skips them. */
   readonly #showsDeletions: boolean;
-  /** If this is set, the iterator shows only keys of this range. */
+  /** If set, iteration is limited to this key range. */
   readonly #range: VersionedRange | undefined;
   readonly #closed: (iterator: MergingIterator) => void;
   /** One cursor for each memtable and each run, newest first; undefined after `close`. */
   #cursors: readonly Cursor[] | undefined;
   #current: Cursor | undefined;
   /**
-   * Each valid cursor except `#current` stands on a key. `#otherKey` is the nearest of these keys, in the direction of
-   * the iterator; undefined if there is none. Until `#current` reaches this key, the other cursors need not move.
+   * The nearest key, in the direction of travel, of any cursor other than `#current`; undefined if there is none. Until
+   * `#current` reaches this key, a step can ignore the other cursors.
    */
   #otherKey: Bytes | undefined;
-  /** Whether the cursors of older layers stand on the current key, too. */
+  /** Whether more than one cursor is positioned on the current key. */
   #isShared = false;
   #direction: 1 | -1 = 1;
-  /** Used again for each key, so that a scan creates no object for it. */
+  /** Scratch objects, reused for every key to avoid allocations during a scan. */
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
   readonly #row = new ShownRow();
   readonly #memory: ScanMemory | undefined;
   #failure: KvraftError | undefined;
 
   /**
-   * Shows the state of the store that `view` keeps, without versions above `sequence`, and without keys outside of
-   * `range`. `close` releases the view and calls `closed`.
+   * Creates an iterator over `view` that ignores versions above `sequence` and keys outside `range`. `close` releases
+   * `view` and calls the callback `closed`.
    */
   constructor(
     view: View,
@@ -69,14 +66,14 @@ export class MergingIterator {
     this.#cursors = view.cursors(sequence, this.#memory?.take, fillCache);
   }
 
-  /** Whether the iterator stands on a key. */
+  /** Whether the iterator is positioned on a key. */
   valid(): boolean {
     return this.#current !== undefined;
   }
 
   /**
-   * Returns the error of the move that has failed, or undefined. A move throws if it cannot read a file. The iterator is
-   * then invalid until a seek succeeds, and so it never skips a damaged part silently.
+   * Returns the read error that a seek, `next` or `prev` has thrown, or undefined. After such an error the iterator is
+   * invalid until a seek succeeds, so it never skips damaged data silently.
    */
   status(): KvraftError | undefined {
     return this.#failure;
@@ -121,8 +118,8 @@ export class MergingIterator {
   }
 
   /**
-   * Whether the key is deleted, or did not exist yet. Only an iterator that shows deletions stops on such a key, which has
-   * no value.
+   * Whether the current key is deleted, or was created after the state being read. Can be true only with
+   * `showsDeletions`.
    */
   isDeleted(): boolean {
     return this.#validCursor().isTombstone();
@@ -144,8 +141,8 @@ export class MergingIterator {
   }
 
   /**
-   * The current row, which may be a deleted key. Use it for long scans: it needs no new object. It is valid until the next
-   * call of the iterator or the next change of the store.
+   * Returns the current row (possibly a deletion) in a reused object, so that long scans avoid allocations. The row is
+   * valid until the next call on the iterator or the next change of the store.
    */
   row(): ShownRow {
     const current = this.#validCursor();
@@ -169,7 +166,9 @@ export class MergingIterator {
     this.#closed(this);
   }
 
-  /** Adds up the puts of the current key: those in `newest`, and those in the older layers. */
+  /**
+   * Computes `created` and `count` of the current key by combining `newest` with its records in older memtables and runs.
+   */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();
     const { key } = current;
@@ -204,7 +203,10 @@ export class MergingIterator {
     }
   }
 
-  /** Only some cursors have moved, so another step could show an old version of a key. */
+  /**
+   * Invalidates the iterator and rethrows. A failed move leaves the cursors out of step, so going on could return stale
+   * values.
+   */
   #fail(error: unknown): never {
     this.#current = undefined;
     if (error instanceof KvraftError) this.#failure = error;
@@ -235,9 +237,8 @@ export class MergingIterator {
   }
 
   /**
-   * Chooses the new current key: of all keys on which a cursor stands, the first one in the given direction. Skips
-   * deleted keys if the iterator does not show them. The search begins where the cursors stand, so the caller must move
-   * them first.
+   * Makes the nearest key of all cursors in `direction` the current key. Skips deleted keys unless `#showsDeletions` is
+   * set. The caller must have positioned the cursors.
    */
   #findShownKey(direction: 1 | -1): void {
     this.#direction = direction;
@@ -264,8 +265,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns the cursor on the nearest key in the given direction. If several are on this key, returns the newest one that
-   * is not blind.
+   * Returns the cursor with the nearest key in `direction`. On a tie, prefers the newest memtable or run that has a
+   * visible version of the key.
    */
   #nearest(direction: 1 | -1): Cursor | undefined {
     let nearest: Cursor | undefined;

@@ -1,19 +1,19 @@
 import type { Bytes } from "../../lib/bytes.ts";
 
 const pieceBytes = 32 * 1024;
-/** At most this many pieces of memory are kept for later iterators. To read one page of a range takes about six pieces. */
+/** At most this many free buffers are pooled for later iterators. One page of a range query needs about six. */
 const freeMax = 32;
-/** All stores of a thread share these pieces. Their content does not matter. */
+/** The pool of free buffers, shared by all stores of a thread. They are not cleared between uses. */
 const free: Bytes[] = [];
 
 /**
- * Memory for the blocks that one iterator reads. After its `close` other iterators use the memory again. So long scans
- * cause little garbage. The garbage collector would free such memory late, after tens of megabytes.
+ * Lends pooled buffers to one iterator for the blocks that it reads, until the iterator closes. Without pooling, scans
+ * would pile up tens of megabytes before the garbage collector frees them.
  */
 export class ScanMemory {
   readonly #taken: Bytes[] = [];
 
-  /** Returns memory of this length. */
+  /** Returns a buffer of `bytes` bytes, valid until `release`. It may contain old data. */
   readonly take = (bytes: number): Bytes => {
     if (bytes > pieceBytes) return new Uint8Array(bytes);
     const piece = free.pop() ?? new Uint8Array(pieceBytes);
@@ -21,7 +21,7 @@ export class ScanMemory {
     return bytes === pieceBytes ? piece : piece.subarray(0, bytes);
   };
 
-  /** Gives all memory back. Nobody may use it any more. */
+  /** Returns the buffers from `take` to the pool. They must not be used afterwards. */
   release(): void {
     for (const piece of this.#taken) if (free.length < freeMax) free.push(piece);
     this.#taken.length = 0;

@@ -2,15 +2,15 @@ import { type Bytes, compareRange, emptyBytes } from "../../lib/bytes.ts";
 import type { MutableLife } from "../record.ts";
 
 /**
- * The current row of an iterator, for a reader that copies it at once. `bytes` contains the key and the value at the given
- * offsets. So a scan creates no object for a row.
+ * The current row of an iterator, with key and value as offsets into `bytes`. The iterator reuses this object for every
+ * row to avoid allocations, so the caller must copy what it wants to keep.
  */
 export class ShownRow implements MutableLife {
   bytes: Bytes = emptyBytes;
   keyStart = 0;
   keyEnd = 0;
   isDeleted = false;
-  /** The value begins here. A deleted key has none. */
+  /** Offset of the value in `bytes`. Meaningless if `isDeleted`. */
   valueStart = 0;
   valueEnd = 0;
   created = 0;
@@ -18,7 +18,10 @@ export class ShownRow implements MutableLife {
   count = 0;
   lease: string | undefined;
   expires: number | undefined;
-  /** Whether `created` and `count` include the puts in older memtables and runs. Only cursors use it. */
+  /**
+   * Internal to the store: false if `created` and `count`, as a cursor read them, may lack puts in older memtables or
+   * runs.
+   */
   isComplete = false;
 
   /** Compares the key with another one, as `compareBytes` does. */

@@ -8,10 +8,7 @@ import type { Run } from "../run/run.ts";
 import { RunCursor } from "../run/run-cursor.ts";
 import type { Cursor } from "./cursor.ts";
 
-/**
- * A memtable in a view. A view is a state of the store that is kept for readers. It sees only the writes of the
- * memtable up to `stamp`, which is the number of a write.
- */
+/** A memtable as of one moment. Readers ignore the writes after `stamp`, the write counter that `Memtable.pin` returned. */
 export interface PinnedMemtable {
   readonly memtable: Memtable;
   readonly stamp: number;
@@ -61,7 +58,7 @@ export class View {
     ];
   }
 
-  /** Returns the cursors of all layers that may contain `key`, newest first. */
+  /** Returns cursors for all memtables and for the runs that may contain `key`, newest first. */
   cursorsOf(key: Bytes, sequence: number): Cursor[] {
     const hash = hashKey(key);
     return [

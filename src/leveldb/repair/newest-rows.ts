@@ -6,8 +6,8 @@ import { RunSource } from "../run/run-source.ts";
 import type { Table } from "../run/table.ts";
 
 /**
- * Yields the row with the highest sequence number of each key, unless it is a deletion. A usual merge needs the order of
- * the runs, which only MANIFEST knows. This one takes files in any order. Each row is valid until the next one.
+ * Yields the newest row of each key in `files`, omitting deleted keys. Unlike `Merge`, it accepts files in any order, so
+ * a repair can use it when MANIFEST is lost. Each row is valid until the next one is requested.
  */
 export function* newestRows(
   files: readonly TableFile[],
@@ -28,7 +28,7 @@ export function* newestRows(
   }
 }
 
-/** Arranges the files in as few runs as possible, because each run costs an open file and a comparison for each key. */
+/** Groups the files into as few non-overlapping runs as possible. Merging costs one open file and one comparison per run. */
 function runsOf(files: readonly TableFile[]): RunPart[][] {
   const runs: RunPart[][] = [];
   for (const file of files.toSorted((a, b) => compareBytes(a.smallest, b.smallest))) {

@@ -25,7 +25,7 @@ export class Rebuild {
   readonly #settings: Settings;
   #manifest = emptyManifest;
   #nextNumber: number;
-  /** The highest sequence number so far. */
+  /** The highest sequence number found so far in the old MANIFEST or in the recovered rows. */
   #sequence = 0;
 
   constructor(env: CheckEnv, folder: string, settings: Settings, firstNumber: number) {
@@ -35,7 +35,7 @@ export class Rebuild {
     this.#nextNumber = firstNumber;
   }
 
-  /** The repaired store has no past, because old versions may be missing. */
+  /** The MANIFEST of the repaired store. It allows no historical reads, because old versions may have been lost. */
   get manifest(): Manifest {
     const { runs, merges } = this.#manifest;
     const merging = merges.flatMap(({ inputs, output }) => [...inputs, output]);
@@ -49,7 +49,10 @@ export class Rebuild {
     };
   }
 
-  /** Takes the runs of a MANIFEST, and replaces each file whose path is in `problems` by its readable rows. */
+  /**
+   * Adopts the runs of the old MANIFEST. Each damaged file (a path in `problems`) is replaced by a copy of its readable
+   * rows.
+   */
   takeRuns(manifest: Manifest, problems: ReadonlyMap<string, string>): void {
     this.#sequence = manifest.sequence;
     const repaired = (part: RunPart): RunPart[] => {
@@ -60,12 +63,12 @@ export class Rebuild {
     this.#manifest = { ...manifest, runs };
   }
 
-  /** Takes the readable rows of files whose order is unknown. `keepNewest` must follow. */
+  /** For a lost MANIFEST: copies the readable rows of each file into a new run. Call `keepNewest` later to merge them. */
   takeFiles(numbers: readonly number[]): void {
     for (const number of numbers) this.#addRun(this.#salvage(number, undefined, undefined));
   }
 
-  /** Adds writes as the newest runs. Requires ascending sequence numbers. */
+  /** Stores writes recovered from the write-ahead log as the newest runs. Their sequence numbers must ascend. */
   takeWrites(writes: Iterable<LoggedWrite>): void {
     const pool = new MemtablePool(this.#settings.memtableBytesMax);
     let memtable = new Memtable(pool, undefined);
@@ -82,7 +85,10 @@ export class Rebuild {
     this.#flush(memtable);
   }
 
-  /** Replaces all runs by one run with the newest value of each key. Requires that this object has written all files. */
+  /**
+   * Merges all runs into one with the newest value of each key. It deletes the input files, so it must not follow
+   * `takeRuns`, which adopts original files.
+   */
   keepNewest(): void {
     const files = filesOf(this.#manifest);
     const parts = this.#write((writer) => {

@@ -34,11 +34,15 @@ export class RepairFiles {
     return number === undefined ? undefined : new RepairFiles(disk, folder, Number(number));
   }
 
-  /** Begins a repair whose number is at least `least`. */
+  /**
+   * Starts a repair by durably creating its marker file `REPAIRING-N`. N is at least `least`, and above all numbers in
+   * use.
+   */
   static begin(disk: Disk, folder: string, least: number): RepairFiles {
     const number = disk.list(folder).reduce((most, name) => Math.max(most, numberIn(name) + 1), least);
     const files = new RepairFiles(disk, folder, number);
-    // `undo` removes the new MANIFEST by putting the old one back. An empty one counts as lost, as a missing one does.
+    // `undo` needs an old MANIFEST to rename over the new one. If there is none, create an empty file, which a later
+    // repair also treats as a lost MANIFEST.
     if (!disk.exists(manifestPath(folder))) replaceFile(disk, folder, manifestName, emptyBytes);
     disk.open(files.#markerPath, "create").close();
     files.#sync();
@@ -57,15 +61,18 @@ export class RepairFiles {
     return name + this.#suffix;
   }
 
-  /** Ends the repair durably. Requires that the old MANIFEST was set aside. */
+  /**
+   * Durably writes the report and the new MANIFEST, and removes the repair's marker. Call `setAside` on the old MANIFEST
+   * first.
+   */
   commit(manifest: Manifest, report: string): void {
-    // This also syncs the folder. So the old MANIFEST has its new name before the new MANIFEST takes its place.
+    // `replaceFile` also syncs the folder, so the renaming of the old MANIFEST is durable before the new one is written.
     replaceFile(this.#disk, this.#folder, this.#reportName, toUtf8(report));
     writeManifest(this.#disk, this.#folder, manifest);
     this.#end();
   }
 
-  /** Puts the old files back, and removes the new ones. After a crash it can be called again. */
+  /** Rolls the repair back: restores the old files and removes the new ones. Safe to call again after a crash. */
   undo(): void {
     for (const name of this.#disk.list(this.#folder)) {
       const path = `${this.#folder}/${name}`;
@@ -99,7 +106,7 @@ export class RepairFiles {
   }
 }
 
-/** Returns the number of a run's file or of a repair; 0 for other names. */
+/** Returns the number in a file name such as `000007.run` or `REPAIR-42.txt`; 0 for unrelated names. */
 function numberIn(name: string): number {
   return isRunName(name) ? Number.parseInt(name, 10) : Number(repairPattern.exec(name)?.[1] ?? 0);
 }

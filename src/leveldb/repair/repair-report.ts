@@ -1,8 +1,8 @@
 import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 
 /**
- * Keys of which rows were lost. Both ends are included, and undefined means no limit. Such a key may now be missing, have
- * an older value, or exist although it was deleted.
+ * A key range in which a repair could not recover all rows. Both ends are included, and undefined means no limit. Such a
+ * key may now be missing, have an older value, or exist although it was deleted.
  */
 export interface LostKeys {
   readonly first: Bytes | undefined;
@@ -14,20 +14,23 @@ export interface DamagedFile {
   readonly name: string;
   readonly problem: string;
   readonly rowsRead: number;
-  /** Undefined if neither MANIFEST nor the file tells how many rows there were. */
+  /** Number of unreadable rows. Undefined if MANIFEST and the file's footer, which record the row count, are both lost. */
   readonly rowsLost: number | undefined;
   readonly lostKeys: readonly LostKeys[];
 }
 
-/** Writes that the log has lost, by their sequence numbers. Both ends are included. Their keys are unknown. */
+/** An inclusive range of sequence numbers that is missing from the write-ahead log. The affected keys are unknown. */
 export interface LostWrites {
   readonly first: number;
   readonly last: number;
 }
 
-/** What a repair has found. Without a lost MANIFEST and lost writes, each key outside of all `lostKeys` is as before. */
+/**
+ * The data that a repair could not recover. If MANIFEST was intact and `lostWrites` is empty, only keys in the `lostKeys`
+ * ranges of `damagedFiles` are affected.
+ */
 export interface Losses {
-  /** Whether MANIFEST, the list of the files, was damaged or missing. Then a missing file cannot be noticed. */
+  /** Whether MANIFEST was damaged or missing. If so, the repair cannot detect whether whole table files are missing. */
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
@@ -79,7 +82,7 @@ function linesOfFile({ name, problem, rowsRead, rowsLost, lostKeys }: DamagedFil
   ];
 }
 
-/** Other messages shorten long keys. Here a shortened key would make the range useless. */
+/** Formats a key as quoted text or hexadecimal. Never truncates it, because the report must give exact key ranges. */
 function wholeKey(key: Bytes): string {
   const text = fromUtf8Strict(key);
   return text === undefined || /\p{C}/u.test(text) ? `0x${toHex(key)}` : JSON.stringify(text);

@@ -23,8 +23,8 @@ const noLog: OwnerLog = { names: () => [], lostWrites: () => [], writes: () => [
 
 /**
  * Makes a damaged store usable again with all rows that can be read, and reports what was lost. A store without damage
- * stays as it is. Replaced files are kept under new names. After a crash or an error, call it again. From then on only
- * `acceptsRepaired` opens the store. `options` say how the new files are written.
+ * stays as it is. Replaced files are kept under new names. After a crash or an error, call it again. A repaired store
+ * opens only with the option `acceptsRepaired`. `options` say how the new files are written.
  *
  * Throws NOT_FOUND if there is no store, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT for a store of
  * a newer version or of another program, and NO_SPACE or IO_ERROR if the disk fails.
@@ -50,7 +50,7 @@ export function repairStore(
     RepairFiles.unfinished(disk, folder)?.undo();
     return repair(env, folder, settings, log);
   } catch (error) {
-    // Give the space of the new files back. If this fails, too, the next repair does it.
+    // Roll the failed repair back to free the space of its files. If that fails, too, the next repair rolls it back.
     try {
       RepairFiles.unfinished(disk, folder)?.undo();
     } catch {}
@@ -71,10 +71,10 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   if (isManifestLost) rebuild.takeFiles(runNames.map((name) => Number.parseInt(name, 10)));
   else rebuild.takeRuns(manifest, problems);
   const lostWrites = takesLog ? log.lostWrites(rebuild.manifest.sequence) : [];
-  // Without MANIFEST, the files may contain only a part of the last flush. So all writes of the log count.
+  // If MANIFEST is lost, the last flush may be incomplete in the table files, so replay the whole log.
   if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
   if (isManifestLost) rebuild.keepNewest();
-  // Left-over files are kept, too. The next open would remove them, and they may contain lost rows.
+  // Set aside every table file that the new MANIFEST omits. It may hold lost rows, and the next open would delete it.
   const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
   const replaced = [
     manifestName,
@@ -87,7 +87,7 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   return report;
 }
 
-/** Returns MANIFEST, unless it is lost, and the first problem of each damaged file by its path. */
+/** Checks the store. Returns its MANIFEST (undefined if damaged or missing), and the first problem of each file by path. */
 function examine(
   env: StoreEnv,
   folder: string,
@@ -99,7 +99,7 @@ function examine(
     const manifest = readManifest(env.disk, folder);
     return { manifest: problems.has(manifestPath(folder)) ? undefined : manifest, problems };
   } catch (error) {
-    // A MANIFEST of a newer format, or one that this user may not read, is not lost.
+    // Rebuild only a damaged or missing MANIFEST. Rethrow other errors, such as a newer format or a denied permission.
     if (!(error instanceof KvraftError) || !["CORRUPTION", "NOT_FOUND"].includes(error.code)) throw error;
     return { manifest: undefined, problems };
   }

@@ -22,8 +22,9 @@ interface Version {
 }
 
 /**
- * Copies the readable rows of the file with this number to the sink, in order. `part` is the file in MANIFEST; undefined
- * if MANIFEST is lost. Throws IO_ERROR if the file exists and cannot be opened, because its rows may still be there.
+ * Copies the readable rows of table file `number` to `sink` in order, and reports what was lost. `part` is the file's
+ * entry in MANIFEST, if that is intact. A file that exists but cannot be opened may be undamaged, so this throws
+ * IO_ERROR.
  */
 export function salvageFile(
   env: CheckEnv,
@@ -35,7 +36,7 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Blocks of another store have valid checksums, too, if their file has the same number.
+  // Blocks from another store's file with the same number pass their own checksums. Only the footer reveals them.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -62,7 +63,7 @@ export function salvageFile(
   return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
 }
 
-/** Yields the blocks that have the right checksum, each number once. */
+/** Yields the blocks of a file whose checksum is valid, skipping duplicates of a block number. */
 function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<FoundBlock> {
   if (!disk.exists(path)) return;
   let last = -1;
@@ -77,7 +78,10 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
   }
 }
 
-/** Returns the footer, if it is readable. `isMixed`: all blocks are there, but they were not written together. */
+/**
+ * Decodes the last block as the file's footer; undefined if that fails. `isMixed` is true if no block is missing but the
+ * footer's checksum over them fails, which means that some come from another file.
+ */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;
   let [chain, count] = [chainSeed, 0];
@@ -94,7 +98,7 @@ function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isM
   return { ...footer, blocks: number + 1, checksum, isMixed: count === number + 1 && chain !== footer.chain };
 }
 
-/** Returns the rows of a block. Throws DecodeError unless all are valid, follow `before` in order, and fit the file. */
+/** Decodes a block. Throws DecodeError unless its rows are valid, sorted after `before`, and within the file's key range. */
 function checkedRows(block: Bytes, before: Version | undefined, file: Description | undefined): RowBlock {
   const rows = rowsOf(block);
   const pointer = new RowPointer(emptyBytes);

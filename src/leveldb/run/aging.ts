@@ -1,20 +1,20 @@
 /**
- * Counts the rows of a file that become garbage when the history floor (the oldest sequence number that can be read)
- * rises: versions that a newer version in the same file hides, and rows that the owner of the store wants to drop. The
- * worker compares these numbers with the floor, and so it knows without reading the file how much space a merge frees.
+ * Tracks how many bytes of a file become garbage as the history floor (the oldest readable sequence number) rises. These
+ * are versions overwritten within the file, and rows that match the option `dropped`. With these totals the worker can
+ * estimate what a merge would free without reading the file.
  */
 
-/** When the history floor has reached `floor`, these `bytes` of a file are garbage. */
+/** `bytes` bytes of a file become garbage once the oldest readable sequence number reaches `floor`. */
 export interface AgingBytes {
   readonly floor: number;
   readonly bytes: number;
 }
 
-/** A file has at most this number of `AgingBytes`. Each of them stands for rows that become garbage at similar floors. */
+/** Maximum number of buckets (`AgingBytes`) in a file's histogram of future garbage. Beyond it, buckets are widened. */
 const groupsMax = 16;
 
 export class AgingCounter {
-  /** The groups by number. Example: if `#width` is 8, group 2 contains the floors from 16 to 23. */
+  /** Histogram buckets of garbage bytes by history floor. Example: if `#width` is 8, bucket 2 covers the floors 16 to 23. */
   #groups = new Map<number, { floor: number; bytes: number }>();
   #width = 1;
 
@@ -27,11 +27,12 @@ export class AgingCounter {
       return;
     }
     group.bytes += bytes;
-    // The largest floor of the group counts. So the file never seems to have more garbage than a merge can remove.
+    // Keep the highest floor of the bucket, so that its bytes are not reported as garbage before a merge can drop them
+    // all.
     if (floor > group.floor) group.floor = floor;
   }
 
-  /** Returns the groups in the order of their floors. */
+  /** Returns the histogram's buckets in ascending order of `floor`. */
   take(): AgingBytes[] {
     return [...this.#groups.values()].sort((a, b) => a.floor - b.floor);
   }
@@ -44,7 +45,7 @@ export class AgingCounter {
   }
 }
 
-/** Returns how many of these bytes are garbage at a history floor. */
+/** Returns how many bytes of a file are garbage when `historyFloor` is the oldest readable sequence number. */
 export function agedBytes(aging: readonly AgingBytes[], historyFloor: number): number {
   let sum = 0;
   for (const { floor, bytes } of aging) if (floor <= historyFloor) sum += bytes;

@@ -11,34 +11,33 @@ import type { TableLayout } from "./table-layout.ts";
  * they have at most this number of bytes.
  */
 const rowHeaderBytesMax = 24;
-/** A packed block gets the rows of at most this many plain blocks, because a read of one key unpacks all of them. */
+/** A compressed block expands to at most this many times the block size, because reading one key decompresses all of it. */
 const packedBlocksMax = 8;
-/** The builder aims to fill this part of a packed block. A block that turns out too large must be packed again. */
+/** Target fill ratio of a compressed block. It leaves a margin, because a block that overflows must be compressed again. */
 const aimedFill = 0.97;
 
-/** Takes a block whose payload ends at `end`. There is room for a checksum after the payload. */
+/** Callback that receives a finished block. The payload ends at `end`, and is followed by room for the checksum. */
 type BlockSink = (block: Bytes, end: number) => void;
 
 /**
- * Divides rows into the blocks of one file, and builds their index. A block fills its pages of the file, unless a single
- * row is larger.
+ * Splits sorted rows into the blocks of one file, and builds the block index.
  *
- * A smaller block would take the same pages. So compression saves space only if a block gets more rows. The builder
- * guesses their number from the block before. If they do not fit, the last rows wait for the next block.
+ * A block occupies whole SQLite pages, so compression saves space only if more rows go into each block. The builder
+ * estimates how many will fit from the previous block's compression ratio. Rows that do not fit go into the next block.
  */
 export class BlockBuilder {
-  /** Whether at least one block is packed (packed-block.ts). */
+  /** Whether at least one block was written in compressed form (packed-block.ts). */
   hasPacked = false;
-  /** Size of all completed blocks in their plain form, in bytes. */
+  /** Uncompressed size of all completed blocks, in bytes. */
   plainBytes = 0;
   readonly #layout: TableLayout;
   readonly #sink: BlockSink;
   readonly #index = new BlockIndexBuilder();
   readonly #packed = new ByteWriter();
-  /** Largest size of a block in the file, and largest size of the next block in its plain form, in bytes. */
+  /** Size limits for the next block, in bytes: as stored in the file, and before compression. */
   readonly #storedBytesMax: number;
   #plainBytesMax: number;
-  /** The rows that are in no block yet, and the offset of each. */
+  /** Buffer of the encoded rows that are not written to a block yet. `#offsets` has the start of each. */
   #rows: Bytes;
   #used = 0;
   readonly #offsets: number[] = [];
@@ -52,7 +51,7 @@ export class BlockBuilder {
     this.#rows = new Uint8Array(2 * this.#storedBytesMax);
   }
 
-  /** Size of the rows that are in no block yet, in bytes. */
+  /** Size of the buffered rows that are not written to a block yet, in bytes. */
   get waitingBytes(): number {
     return this.#used;
   }
@@ -82,7 +81,10 @@ export class BlockBuilder {
     return this.#index.finish();
   }
 
-  /** Makes a block of as many waiting rows as fit. `nextKey` comes after all waiting rows; undefined at the end. */
+  /**
+   * Writes one block with as many buffered rows as fit. `nextKey` is the key about to be added; undefined if none
+   * follows.
+   */
   #endBlock(nextKey: Bytes | undefined): void {
     let count = this.#count;
     let stored = this.#pack(count);
@@ -97,7 +99,7 @@ export class BlockBuilder {
     const firstKey = count < this.#count ? this.#keyOf(count) : nextKey;
     if (firstKey !== undefined) this.#index.add(this.#keyOf(count - 1), firstKey);
     const end = this.#endOf(count);
-    // The offsets of a plain block overwrite the rows after the block.
+    // Copy the rows that do not fit into this block, because `#sendPlain` writes its offset table over them.
     const rest = count < this.#count ? this.#rows.slice(end, this.#used) : undefined;
     if (stored < this.#plainBytesOf(count)) this.#sendPacked();
     else this.#sendPlain(count, end);
@@ -107,7 +109,10 @@ export class BlockBuilder {
     this.#used -= end;
   }
 
-  /** Packs the first `count` rows. Returns the size of their block: the plain size if packing saves too little. */
+  /**
+   * Compresses the first `count` rows into `#packed`. Returns the block's size, or its uncompressed size if compression
+   * is off or saves too little.
+   */
   #pack(count: number): number {
     const plain = this.#plainBytesOf(count);
     if (this.#layout.compression === "none") return plain;
@@ -116,7 +121,10 @@ export class BlockBuilder {
     return savesEnough(packed, plain) ? packed : plain;
   }
 
-  /** Guesses how many plain bytes fit into a block, if the first `count` rows have needed `stored` bytes. */
+  /**
+   * Estimates how many uncompressed bytes fit into a block, given that the first `count` rows compressed to `stored`
+   * bytes.
+   */
   #fittingBytes(count: number, stored: number): number {
     const blocks = Math.min(packedBlocksMax, (aimedFill * this.#plainBytesOf(count)) / stored);
     return Math.min(sharedBytesMax, Math.floor(this.#storedBytesMax * Math.max(1, blocks)));

@@ -1,25 +1,25 @@
 import { pageBlockBytes } from "../../env/tables.ts";
 import type { RowBlock } from "./block.ts";
 
-/** The cache is divided into sets of this number of places. A block can be stored only in the places of one set. */
+/** Slots per set of the set-associative block cache. */
 const ways = 4;
 /** The largest number of blocks in one file. */
 const blocksPerFileMax = 2 ** 24;
 
 /**
- * Keeps blocks of rows in memory after they were read and checked. The file number and the block number select a set of
- * four places. A new block replaces the oldest block of its set. A block with a single row that is larger than a page is
- * not kept. Other large blocks also push out blocks of other sets, so that the cache stays within its size.
+ * A four-way set-associative cache of verified blocks, keyed by file and block number. A new block evicts the oldest one
+ * of its set, and blocks of other sets if the cache would exceed its size. Blocks that consist of a single row larger
+ * than a page are not cached.
  */
 export class BlockCache {
   readonly #sets: number;
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
-  /** For each set of four places, the number (0 to 3) of the place that is replaced next. */
+  /** For each cache set, the slot (0 to 3) to evict next. */
   readonly #next: Uint8Array;
   readonly #bytesMax: number;
   #bytes = 0;
-  /** The place that is emptied next when the blocks take too much memory. */
+  /** The slot of `#blocks` to evict next, round-robin, when the cache exceeds `#bytesMax`. */
   #hand = 0;
 
   constructor(bytesMax: number) {
@@ -72,7 +72,7 @@ export class BlockCache {
   }
 }
 
-/** Returns the bytes that a block keeps in memory. A small block keeps the whole page with which it was read. */
+/** Returns the memory cost of a cached block: at least one page, because a small block is a view into a page buffer. */
 function memoryOf(rows: RowBlock): number {
   return Math.max(rows.bytes.length, pageBlockBytes);
 }

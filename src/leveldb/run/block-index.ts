@@ -87,8 +87,8 @@ export class BlockIndex {
   }
 
   /**
-   * Returns the number of the first block whose separator is above the key. If `wanted` is 0, the separator may also be
-   * equal.
+   * Returns the first block whose separator (the upper bound of its keys) is >= `key` if `wanted` is 0, or > `key` if it
+   * is 1.
    */
   #firstBlock(key: Bytes, wanted: 0 | 1): number {
     const keyHead = headOf(key, this.#shared, key.length);

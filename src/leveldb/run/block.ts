@@ -36,17 +36,14 @@ export function sealBlock(bytes: Bytes, end: number, file: number, block: number
  */
 const residue = 0x2144df1c;
 
-/** Throws DecodeError if a block is damaged, or if it is not the block with this number of this file. */
+/** Verifies a block's checksum. Throws DecodeError if the block is damaged or belongs to another file or position. */
 export function checkBlock(bytes: Bytes, file: number, block: number): void {
   if (bytes.length < checksumBytes) throw new DecodeError(`block ${block} has ${bytes.length} bytes`);
   if (crc32(bytes, seedOf(file, block)) !== residue)
     throw new DecodeError(`the checksum of block ${block} does not match`);
 }
 
-/**
- * Returns the payload of a block without copying it. Throws DecodeError if the block is damaged, or if it is not the
- * block with this number of this file.
- */
+/** Verifies a block's checksum as `checkBlock` does, and returns its payload without copying it. */
 export function openBlock(bytes: Bytes, file: number, block: number): Bytes {
   checkBlock(bytes, file, block);
   return bytes.subarray(0, bytes.length - checksumBytes);
@@ -140,7 +137,10 @@ export class RowPointer {
     return compareRange(this.bytes, this.keyStart, this.keyEnd, key);
   }
 
-  /** Whether the row comes before the version of `key` with the number `sequence`. */
+  /**
+   * Whether this row sorts before (`key`, `sequence`): it has a smaller key, or the same key and a higher sequence
+   * number.
+   */
   isBefore(key: Bytes, sequence: number): boolean {
     const order = this.compareKey(key);
     return order < 0 || (order === 0 && this.sequence > sequence);

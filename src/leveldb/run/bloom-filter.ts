@@ -12,7 +12,7 @@ import { defaultLayout } from "./table-layout.ts";
 const probes = 6;
 const twoTo32 = 0x1_0000_0000;
 
-/** Builds the filter of the keys with these hashes. A filter with 0 bits for each key lets every key pass. */
+/** Builds a Bloom filter from key hashes. If `bitsPerKey` is 0, the filter matches every key. */
 export function buildFilter(hashes: Uint32Array, bitsPerKey = defaultLayout.filterBitsPerKey): Bytes {
   if (bitsPerKey === 0) return Uint8Array.of(0xff);
   const filter = new Uint8Array(Math.max(8, Math.ceil((hashes.length * bitsPerKey) / 8)));

@@ -63,16 +63,17 @@ export function decodeSample(reader: ByteReader): KeySample {
 }
 
 /**
- * Estimates which part of the files is garbage, from 0 to 1. It looks only at the newest version of each key in a file.
- * This version is garbage if the history floor has reached a version of the key in a newer file. A tombstone is garbage
- * if the floor has reached it. `newestFirst` contains the samples of all files, newest run first. `samples` in the result
- * is the number of different keys in them.
+ * Estimates from sampled keys which fraction of the files is garbage (`part`, 0 to 1). Garbage means tombstones written
+ * at or before `historyFloor`, and versions that a newer file overwrote by then. Only the newest version of a key in each
+ * file is considered. Also returns the number of distinct sampled keys.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /** For the hash of each key, the oldest file so far that contains the key. */
+  /**
+   * For each key hash, the last file visited that contains the key. It overwrites the key in the older files that follow.
+   */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;
@@ -91,7 +92,7 @@ export function estimateGarbage(
   return { part: total === 0 ? 0 : garbage / total, samples: newer.size };
 }
 
-/** Estimates which part of a file's rows was written at or below the history floor, from 0 to 1. */
+/** Estimates which fraction of a file's rows was written at or below the history floor, from 0 to 1. */
 export function passedPart({ sequenceMin, sequenceMax }: FileSample, historyFloor: number): number {
   const part = (historyFloor + 1 - sequenceMin) / (sequenceMax + 1 - sequenceMin);
   return Math.min(1, Math.max(0, part));

@@ -1,5 +1,5 @@
 /**
- * A packed block is a smaller form of a block of rows. A reader first turns it into the plain form of block.ts.
+ * A packed block is a compressed block of rows. A reader first expands it into the plain form of block.ts.
  *
  *     payload = body kind:u8 count:u32 rowsBytes:u32 zero:u32
  *     kind    = 1: the body is row[count] | 2: the body is a zstd frame of row[count]
@@ -20,19 +20,22 @@ import type { TableLayout } from "./table-layout.ts";
 
 const [prefixesKind, zstdKind] = [1, 2];
 const trailerBytes = 13;
-/** A packed row has at least its four varints. */
+/** Minimum size of a prefix-compressed row: its header has four varints of at least one byte each. */
 const rowBytesMin = 4;
-/** The plain rows of a block are at most this many bytes larger than its packed rows. It limits a reader's memory. */
+/** Prefix compression may save at most this many bytes per block. This bounds the memory needed to expand a block. */
 export const sharedBytesMax = 2 * 1024 * 1024;
-/** Up to this number of bytes, a loop copies faster than a call of the runtime. */
+/** Up to this many bytes, a plain loop copies faster than a native copy call. */
 const shortCopyBytesMax = 32;
 
-/** Whether a smaller form saves at least an eighth. A smaller gain is not worth the time that each read loses. */
+/** Whether compression saves at least an eighth of the size. A smaller gain is not worth decompressing on each read. */
 export function savesEnough(bytes: number, bytesBefore: number): boolean {
   return 8 * bytes <= 7 * bytesBefore;
 }
 
-/** Replaces the content of `payload` by the packed form of `rows`, which are plain rows without their offsets. */
+/**
+ * Compresses `rows` into `payload`, replacing its content. `rows` holds the encoded rows of a block, without the offset
+ * table.
+ */
 export function packRows(rows: Bytes, layout: TableLayout, payload: ByteWriter): void {
   payload.clear();
   const reader = new ByteReader(rows);
@@ -65,8 +68,8 @@ export function packRows(rows: Bytes, layout: TableLayout, payload: ByteWriter):
 }
 
 /**
- * Returns the rows of a plain or packed block. `block` ends with its checksum, which the caller must check first. Throws
- * DecodeError if the block has neither form.
+ * Returns the rows of a block, decompressing it if needed. `block` includes its checksum, which the caller must have
+ * verified. Throws DecodeError if the block is malformed.
  */
 export function rowsOf(block: Bytes): RowBlock {
   const trailerAt = block.length - checksumBytes - trailerBytes;
@@ -78,7 +81,7 @@ export function rowsOf(block: Bytes): RowBlock {
   return new RowBlock(unpack(packed, readU32(block, trailerAt + 1), readU32(block, trailerAt + 5)));
 }
 
-/** Returns the plain block. The place of its checksum stays empty. */
+/** Expands prefix-compressed rows into a block in the format of block.ts. Its checksum bytes are left as zeros. */
 function unpack(packed: Bytes, count: number, rowsBytes: number): Bytes {
   if (count * rowBytesMin > packed.length || rowsBytes > packed.length + sharedBytesMax)
     throw new DecodeError(`a packed block is too short for ${count} rows of ${rowsBytes} bytes`);

@@ -10,16 +10,12 @@ import { BlocksAhead } from "./blocks-ahead.ts";
 import type { Run } from "./run.ts";
 import type { Table } from "./table.ts";
 
-/**
- * To find the next key, a cursor first goes from row to row. After this many versions of the present key it uses a
- * search, because there may be a million more.
- */
+/** A cursor skips at most this many versions of a key row by row. Then it uses a binary search, as there may be millions. */
 const stepsMax = 8;
 
 /**
- * A cursor over the keys of a run. It sees the newest version of each key at or below `sequence`. A run's file is an
- * SQLite database. Between two calls, the cursor keeps two blocks in memory, but no transaction on this database.
- * Therefore the cursor may stay open for any time.
+ * A cursor over the keys of a run, giving the newest version of each key at or below `sequence`. It holds no SQLite
+ * transaction on the run's files between calls, so it may stay open indefinitely.
  */
 export class RunCursor implements Cursor {
   readonly #run: Run;
@@ -32,14 +28,14 @@ export class RunCursor implements Cursor {
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
-  /** The previous block, because a cursor that moves backward often returns there for a moment. */
+  /** The previously loaded block. It is cached because backward iteration often crosses a block boundary and steps back. */
   #last: { readonly part: number; readonly blockNumber: number; readonly block: RowBlock } | undefined;
   #key: Bytes | undefined;
   readonly #ahead: BlocksAhead;
   /** Whether the blocks that the cursor reads go into the cache. */
   readonly #fillCache: boolean;
 
-  /** The cursor reads blocks into memory from `memoryFor`. Nobody else may write to this memory while the cursor is used. */
+  /** `memoryFor` allocates the buffers that blocks are read into. They must not be reused while the cursor is in use. */
   constructor(run: Run, sequence: number, memoryFor?: MemoryFor, fillCache = false) {
     this.#fillCache = fillCache;
     this.#run = run;
@@ -164,7 +160,7 @@ export class RunCursor implements Cursor {
     return this.#isOnKey(bytes, keyStart, keyEnd);
   }
 
-  /** Moves forward to the first row of another key. */
+  /** Skips the remaining versions of the current key, and stops at the first row of the next key. */
   #leaveForward(): void {
     const { bytes, keyStart, keyEnd } = this.#pointer;
     for (let steps = 0; steps < stepsMax; steps++) {
@@ -174,7 +170,7 @@ export class RunCursor implements Cursor {
     this.#seekRow(bytes.subarray(keyStart, keyEnd), afterAllVersions);
   }
 
-  /** Moves backward to the last row of another key. */
+  /** Moves backward to the last row (the oldest version) of the previous key. */
   #leaveBackward(): void {
     const { bytes, keyStart, keyEnd } = this.#pointer;
     for (let steps = 0; steps < stepsMax; steps++) {
@@ -190,9 +186,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest version of the current key that the cursor may see. It may not see versions above `#sequence`.
-   * If there is none, the cursor is blind on this key. Requires that the current row is the newest version of the key, or
-   * one that the cursor may see.
+   * Skips the versions of the current key that are newer than `#sequence`. If all of them are, the cursor stays where it
+   * was, and `isBlind` is true. Must start at the key's newest version or at a visible one.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;
@@ -207,8 +202,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest version of the current key that the cursor may see. If there is none, the cursor is blind on this
-   * key. Requires that the current row is the oldest version of the key.
+   * Moves from the oldest version of the current key to its newest version at or below `#sequence`. If all versions are
+   * too new, the cursor stays where it is, and `isBlind` is true.
    */
   #settleBackward(): void {
     if (this.#block === undefined || this.isBlind) return;
@@ -224,8 +219,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the first row at or after the version of `target` with the number `sequence`. If this is a row of another
-   * key, it may be above `#sequence`, and the cursor must not show it. So the caller must call `#settleForward`.
+   * Moves to the first row at or after (`target`, `sequence`). That row may be too new for this cursor's snapshot;
+   * `#settleForward` skips such rows.
    */
   #seekRow(target: Bytes, sequence: number): void {
     const at = this.#run.partOf(target);
@@ -237,8 +232,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the first row at or after a version of `target` in the part with the index `at`. If there is none, moves
-   * to the next part.
+   * Moves to the first row at or after (`target`, `sequence`) in file `at` of the run, or else to the start of the next
+   * file.
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
     const { table } = this.#run.parts[at]!;
@@ -326,7 +321,7 @@ export class RunCursor implements Cursor {
     return this.#run.parts[this.#part]!.table;
   }
 
-  /** Returns a CORRUPTION error that names the file, if `error` says that a row is damaged. */
+  /** Converts a DecodeError into a CORRUPTION error that names the current file. Returns other errors unchanged. */
   #named(error: unknown): unknown {
     return error instanceof DecodeError ? this.#table().damaged(error.message, error) : error;
   }
@@ -336,5 +331,5 @@ export class RunCursor implements Cursor {
   }
 }
 
-/** A sequence number that is lower than that of every version. */
+/** Seeking to this sequence number lands after all versions of a key, because versions sort from high to low. */
 const afterAllVersions = -1;

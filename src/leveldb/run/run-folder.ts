@@ -58,10 +58,8 @@ export function createStore(disk: Disk, folder: string): void {
 }
 
 /**
- * The open files of a store, for its readers. A file stays open until MANIFEST (the list of the store's files) no
- * longer names it and its last reader has released it. After `open`, only the worker changes the folder: the thread
- * that writes and merges the files (upkeep/upkeep.ts). It reports each change, and this class then opens and closes
- * files.
+ * Keeps the table files of a store open for reads. The worker thread writes the files and MANIFEST; this class opens and
+ * closes files as the worker reports changes. A file stays open until it has left MANIFEST and has no readers.
  */
 export class RunFolder {
   readonly #tables: Tables;
@@ -129,8 +127,8 @@ export class RunFolder {
   }
 
   /**
-   * Opens a new, complete file before MANIFEST (the list of the store's files) names it. `follow` keeps the file open,
-   * even if the next MANIFEST does not name it yet.
+   * Opens a newly written file ahead of time. It stays open while it waits for a MANIFEST to list it, unless it is
+   * discarded by `forget` or `replace`.
    */
   prepare(file: TableFile): void {
     this.#openTable(file);
@@ -146,8 +144,8 @@ export class RunFolder {
     for (const file of present.values()) if (!this.#open.has(file.number)) this.#openTable(file);
     this.#manifest = manifest;
     this.#runs = manifest.runs.map((state) => new Run(state, (number) => this.#tableOf(number)));
-    // Close only files that the earlier MANIFEST has named. The other open files come from `prepare`, and a later
-    // MANIFEST will name them.
+    // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open for a later
+    // one.
     for (const { number } of before) {
       const table = this.#open.get(number);
       if (present.has(number) || table === undefined) continue;
@@ -157,8 +155,8 @@ export class RunFolder {
   }
 
   /**
-   * Does the same as `follow` after an install, which has replaced the whole content of the store. Also closes the
-   * files that `prepare` has opened and that this MANIFEST does not name. No later MANIFEST will name them.
+   * Switches to the MANIFEST of a state installed from another store. Unlike `follow`, it also closes the files of
+   * unfinished flushes and merges, which the install has made obsolete.
    */
   replace(manifest: Manifest): void {
     this.follow(manifest);
@@ -215,9 +213,9 @@ function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (
 }
 
 /**
- * Removes the files that a crash has left over in the folder of a store. `LevelDB.open` does this, too, but a server must
- * write other files first. On a full disk, they need this space. Does nothing if there is no store. If the store is
- * damaged, this throws as `LevelDB.open` does, and removes nothing.
+ * Removes the files that a crash left in a store's folder. `LevelDB.open` does this, too, but on a full disk a starting
+ * server needs the space earlier. Does nothing if there is no store. If the store is damaged, throws as `LevelDB.open`
+ * does, and removes nothing.
  */
 export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (line: string) => void): void {
   if (!env.disk.exists(manifestPath(folder))) return;

@@ -6,8 +6,8 @@ import type { RowSource } from "./row-stream.ts";
 import type { Table } from "./table.ts";
 
 /**
- * Reads the rows of a run in order. A part of a run is a file and a key `from`. The rows before `from` are left out,
- * because a merge has already copied them to another run. One file is open at a time.
+ * Reads the rows of a run in order, with one file open at a time. Skips the rows before each file's `from` key, which a
+ * merge has already moved to another run.
  */
 export class RunSource implements RowSource {
   isValid = true;

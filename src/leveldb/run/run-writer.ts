@@ -19,7 +19,7 @@ export interface BuiltFile {
 export interface RunWriterOptions {
   readonly folder: string;
   readonly nextNumber: () => number;
-  /** Rows that become garbage as the history floor rises. */
+  /** The store's option `dropped`: the key prefix of the rows that are discarded together with old history. */
   readonly dropped: DroppedRows | undefined;
   readonly layout: TableLayout;
   /** Called for each file when it is complete. */

@@ -1,5 +1,5 @@
 /**
- * How blocks of rows are made smaller:
+ * How blocks of rows are compressed:
  *
  * - "none": not at all. Reads are fastest.
  * - "prefixes": a key leaves out the first bytes that it shares with the key before it.
@@ -15,7 +15,7 @@ export interface TableLayout {
   readonly compressionLevel: number;
 }
 
-/** Every released version reads files with this layout. Servers use it. */
+/** The settings that servers write table files with. Every released version can read such files. */
 export const defaultLayout: TableLayout = {
   blockBytes: 4096,
   filterBitsPerKey: 10,

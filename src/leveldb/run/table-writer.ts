@@ -41,7 +41,10 @@ export class TableWriter {
   #lastLength = -1;
   #lastSequence = 0;
 
-  /** `dropped` names the rows that become garbage as the history floor rises. */
+  /**
+   * `number` is the file's number. Rows that match `dropped` are written, too, but are recorded as future garbage
+   * (aging.ts).
+   */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
     this.#filterBitsPerKey = layout.filterBitsPerKey;
@@ -73,7 +76,8 @@ export class TableWriter {
     const order = this.#compareLast(bytes, keyStart, keyEnd);
     assert(order < 0 || (order === 0 && sequence < this.#lastSequence), "rows go into a run in order");
     if (order !== 0) this.#noteKey(bytes, keyStart, keyEnd, recordEnd, sequence);
-    // The previous row is a newer version of the same key. When the history floor reaches it, this row becomes garbage.
+    // This row was overwritten at `#lastSequence`. It becomes garbage when the history floor reaches that sequence
+    // number.
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
     this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
@@ -86,7 +90,8 @@ export class TableWriter {
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");
     const index = this.#builder.finish();
-    // The worker compares the aging bytes with the sizes of files. So they must shrink as the blocks have shrunk.
+    // `#aging` has counted uncompressed bytes. Scale them by the compression ratio to make them comparable with file
+    // sizes.
     const shrunk = this.#bytes / this.#builder.plainBytes;
     const dataBlocks = this.#blocks;
     this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));

@@ -23,8 +23,8 @@ export interface StoredVersion {
 }
 
 /**
- * An open file of a run. It counts its users (holders), and closes when the last one releases it. Every read checks
- * the bytes, and throws CORRUPTION with the name of the file if they are damaged.
+ * An open, reference-counted table file. Every read verifies the bytes, and throws CORRUPTION with the file's name if
+ * they are damaged.
  */
 export class Table {
   readonly file: TableFile;
@@ -36,13 +36,13 @@ export class Table {
   #filter: Bytes | undefined;
   readonly #cache: BlockCache | undefined;
   readonly #released: (table: Table) => void;
-  /** The position of the last read. Every read uses this object again, so that it creates no garbage. */
+  /** Scratch row pointer, reused by every lookup to avoid an allocation. */
   readonly #pointer = new RowPointer(emptyBytes);
   #holders = 1;
 
   /**
-   * Opens the file for one user (holder). `released` is called when the last user has released the file and the file is
-   * closed. Throws CORRUPTION if it is not the file that MANIFEST describes.
+   * Opens the file with a reference count of 1. `released` is called after the last `release` has closed it. Throws
+   * CORRUPTION if the file does not match `file`, its entry in MANIFEST.
    */
   constructor(
     tables: Tables,
@@ -72,13 +72,13 @@ export class Table {
     return (this.#filter?.length ?? 0) + this.#index.bytes;
   }
 
-  /** Adds a user (holder) of the file. The file stays open until each user has called `release`. */
+  /** Adds a reference, which keeps the file open until a matching `release`. */
   hold(): void {
     assert(this.#holders > 0, "a closed run is not held again");
     this.#holders++;
   }
 
-  /** Removes a user (holder) of the file. Closes the file if no user is left. */
+  /** Drops a reference, and closes the file if it was the last one. */
   release(): void {
     assert(this.#holders > 0, "a run is released once per holder");
     this.#holders--;
@@ -97,8 +97,7 @@ export class Table {
   get(key: Bytes, sequence: number, fillCache = true): StoredVersion | undefined {
     try {
       const version = this.#find(key, sequence, fillCache);
-      // `isTombstoneRecord` throws if the record is damaged. Call it here, because only this code can name the file in
-      // the error.
+      // Called only to validate the record's header here, where an error can still name the file.
       if (version !== undefined) isTombstoneRecord(version.record);
       return version;
     } catch (thrown) {
@@ -120,8 +119,8 @@ export class Table {
   }
 
   /**
-   * Returns a block of rows for a reader that will probably want the next blocks, too. It does not go into the cache.
-   * Otherwise the many blocks of a scan would replace those that reads of single keys need.
+   * Returns a block for a sequential scan, using read-ahead. The block is not added to the cache, so that scans do not
+   * evict the blocks of point reads.
    */
   rowsAhead(block: number, ahead: BlocksAhead): RowBlock {
     const cached = this.#cache?.get(this.file.number, block);
@@ -129,8 +128,8 @@ export class Table {
   }
 
   /**
-   * Returns the number of the first row in the block that is at or after the version of `key` with the number
-   * `sequence`; the number of rows if there is none. The search uses `pointer` to read rows.
+   * Returns the index of the first row in `block` at or after (`key`, `sequence`); `block.count` if there is none.
+   * Overwrites `pointer`.
    */
   lowerBound(block: RowBlock, pointer: RowPointer, key: Bytes, sequence: number): number {
     let from = 0;
@@ -158,9 +157,8 @@ export class Table {
   }
 
   /**
-   * Returns the number of the block in which a search for the version of the key with the number `sequence` must begin.
-   * That version, or the next older one, is in this block or is the first row of the next one. For a key outside of the
-   * file's range this is the first or the last block. The search uses `pointer` to read rows.
+   * Returns the block in which to search for (`key`, `sequence`). The first row at or after it is in this block, or
+   * starts the next one. A key outside the file's range gives the first or the last block. May overwrite `pointer`.
    */
   blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer): number {
     if (compareBytes(key, this.file.smallest) < 0) return 0;
@@ -171,7 +169,7 @@ export class Table {
   #blockOf(key: Bytes, sequence: number, pointer: RowPointer): number {
     let from = this.#index.blockOf(key);
     if (sequence === Infinity) return from;
-    // A key with many versions is in many blocks. So search for the block, and read only a few of them.
+    // The versions of one key may span many blocks. Binary-search these blocks by their last rows.
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
@@ -192,7 +190,7 @@ export class Table {
     }
   }
 
-  /** Reads a block of any kind, and returns its payload after the check. */
+  /** Reads a block of any kind, verifies its checksum, and returns the bytes before the checksum. */
   payload(block: number): Bytes {
     return this.decoding(() => openBlock(this.#blocks.block(block), this.file.number, block));
   }
@@ -233,8 +231,8 @@ export class Table {
   }
 
   /**
-   * Reads the footer, and checks that this is the file that MANIFEST describes. The checksums alone cannot show
-   * this, because another file of the same size could be valid, too.
+   * Reads the footer and compares it with the file's entry in MANIFEST. This detects a file that was swapped for another
+   * one with valid block checksums.
    */
   #readFooter(): TableFooter {
     const { blocks, checksum, rows, smallest, largest } = this.file;

@@ -1,13 +1,13 @@
 /**
- * Prepares the runs for `LevelDB.compactRange`. A merge takes whole runs, so the range first gets runs of its own:
+ * Rearranges runs for `LevelDB.compactRange`. A merge takes only whole runs, so the key range is first isolated:
  *
- * 1. Each file that crosses an end of the range is cut there. A run has at most two such files.
- * 2. The files inside of the range leave their runs, and form new runs after all others.
- * 3. A usual merge makes one run of the new runs.
- * 4. This run joins the run before it, which has no key of the range.
+ * 1. Split each file that straddles a boundary of the range. A run has at most two such files.
+ * 2. Move the files inside the range into separate runs, at the old end of the run list.
+ * 3. Merge these runs into one.
+ * 4. Concatenate the result with the run before it in the list, if their files do not overlap.
  *
- * The order of two runs matters only if they have a key in common. So the store has the same content after each step,
- * and a crash may end the work anywhere.
+ * The order of two runs matters only if they share a key. No step therefore changes the store's content, and a crash at
+ * any point is safe.
  */
 import { type Bytes, compareBytes, compareRange } from "../../lib/bytes.ts";
 import type { RunPart, RunState } from "../manifest.ts";
@@ -20,12 +20,12 @@ export interface CompactedRange {
   readonly end: Bytes | undefined;
 }
 
-/** How far the worker has come with a range. */
+/** The worker's progress on one `compactRange` request. */
 export interface Compaction {
   readonly range: CompactedRange;
-  /** Number of runs when step 1 began. Later runs are left out, because steady writes would never let the step end. */
+  /** Number of runs when the compaction started. Newer runs are ignored, or steady writes could keep it from finishing. */
   runs?: number;
-  /** Whether step 3 has begun. */
+  /** Whether the files inside the range have been separated and their merge has been started. */
   hasMerge?: boolean;
 }
 
@@ -36,14 +36,14 @@ export function touchesRange(runs: readonly RunState[], range: CompactedRange): 
   );
 }
 
-/** Returns a file that crosses an end of the range; undefined if there is none. */
+/** Returns a file whose keys straddle a boundary of `range`; undefined if there is none. */
 export function crossingPart(runs: readonly RunState[], range: CompactedRange): RunPart | undefined {
   return runs
     .flatMap(({ parts }) => parts)
     .find(({ file }) => sideOf(range, file.smallest) !== sideOf(range, file.largest));
 }
 
-/** Copies all rows, and begins a new file at each end of the range. Closes the source. */
+/** Copies all rows from `source` to `writer`, starting a new file at each boundary of `range`. Closes `source`. */
 export function cutRows(source: RunSource, range: CompactedRange, writer: RunWriter): void {
   try {
     for (let lastSide = -1; source.isValid; source.advance()) {

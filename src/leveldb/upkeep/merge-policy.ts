@@ -11,10 +11,7 @@ export interface MergeGoals {
    * so the number of runs must stay low.
    */
   readonly runsMax: number;
-  /**
-   * Estimated size of all files, divided by the estimated size of the newest versions of all keys. 1 means no
-   * garbage.
-   */
+  /** Estimated space amplification: the size of all files divided by the size of the live data. 1 means no garbage. */
   readonly spaceRatio: number;
   /** If `spaceRatio` is above this value, all runs are merged. This frees the space of the garbage. */
   readonly spaceRatioMax: number;
@@ -32,24 +29,20 @@ export interface MergeRange {
  */
 const mergeRunsMin = 8;
 /**
- * Runs have a similar size if the largest one has at most this part of all their bytes. Without this limit, a large run
- * would be written again only to add a few small runs to it.
+ * A group of runs is "of similar size" if none has more than this fraction of the group's bytes. This avoids rewriting a
+ * large run only to add a few small ones.
  */
 const largestPart = 1 / 4;
 
 /**
- * Returns the adjacent runs that should be merged next; undefined if no merge is needed. The first rule that applies
- * decides:
+ * Chooses the adjacent runs to merge next; undefined if no merge is needed. The first matching rule wins:
  *
- * 1. There is too much garbage: all runs. This may be a single run, if it has versions that are not needed any more.
- * 2. There are at least eight adjacent runs, and none is larger than a quarter of their total size: these runs.
- * 3. There are more than `runsMax` runs: as many adjacent runs as needed to have `runsMax` runs again. Of all such
- *    groups, the one with the smallest total size.
+ * 1. Too much garbage: merge all runs, even if there is only one.
+ * 2. Eight or more adjacent runs, none larger than a quarter of their total size: merge these.
+ * 3. More than `runsMax` runs: merge the group with the fewest bytes that brings the count down to `runsMax`.
  *
- * Rules 1 and 3 do not apply while another merge is under way, because that merge may already remove enough garbage or
- * enough runs. With rule 2, a row is written again at most about log4(S) times, and usually about log8(S) times. S is
- * the size of the store divided by the size of a memtable. Rule 2 accepts a run however small it is. So a small run
- * between larger ones does not prevent their merge.
+ * Rules 1 and 3 wait for running merges, which may already solve the problem. Rule 2 rewrites a row about log8(S) times,
+ * at worst log4(S), where S is the store's size in memtables. It sets no minimum size, so a tiny run cannot block it.
  */
 export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRange | undefined {
   const isQuiet = runs.every((run) => !run.isMerging);
@@ -64,7 +57,7 @@ export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRang
   return cheapest(runs, Math.max(2, runs.length - aims.runsMax + 1));
 }
 
-/** Returns the longest ranges of runs that take part in no merge. */
+/** Returns each maximal group of adjacent runs that are not being merged. */
 function freeRanges(runs: readonly RunSize[]): MergeRange[] {
   const ranges: MergeRange[] = [];
   for (let from = 0; from < runs.length; from++) {
@@ -78,8 +71,8 @@ function freeRanges(runs: readonly RunSize[]): MergeRange[] {
 }
 
 /**
- * Returns the end of the longest range that begins at `from`, has at least `mergeRunsMin` runs, and has no run that
- * is larger than `largestPart` allows; undefined if there is none.
+ * Finds the longest group of at least `mergeRunsMin` similarly sized runs (see `largestPart`) that starts at index
+ * `from`. Returns its exclusive end; undefined if there is no such group.
  */
 function similarUntil(runs: readonly RunSize[], from: number, limit: number): number | undefined {
   let total = 0;

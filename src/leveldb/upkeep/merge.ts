@@ -1,10 +1,8 @@
 /**
- * Merges sorted sources of rows (memtables or runs) into one. It keeps the newest version of each key, and the older
- * versions that reads of the past may need.
+ * Merges sorted sources of rows (memtables or runs) into one stream, without doing I/O itself. It keeps the newest
+ * version of each key, and the older versions that historical reads may need.
  *
- * Each record stores a number: how many versions its key has had since the key was created (record.ts). In one source this
- * number may include only the versions of that source, so the merge adds the numbers of all sources. This file uses no
- * thread and no disk.
+ * A record's version count (record.ts) may cover only its own source, so the merge also adds up the counts of each key.
  */
 import { type Bytes, concatBytes, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -25,10 +23,8 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
-   * Whether the merge includes the oldest run. Then no older versions exist elsewhere, and this has two effects:
-   *
-   * - A tombstone is dropped, unless an older version of its key is kept.
-   * - The number of versions that each record stores becomes complete: it includes all versions since the key was created.
+   * Whether the merge includes the oldest run, so that no older versions exist elsewhere. If so, it drops tombstones that
+   * hide no retained version, and marks each record's version count as final (`isComplete`).
    */
   readonly isBottom: boolean;
   /**
@@ -62,7 +58,7 @@ class HeapEntry {
     if (source.isValid) this.note();
   }
 
-  /** Updates `high` and `low`. Requires a valid source. */
+  /** Caches the first eight bytes of the source's current key in `high` and `low`. Requires `source.isValid`. */
   note(): void {
     const { bytes, keyStart, keyEnd } = this.source;
     this.high = headOf(bytes, keyStart, keyEnd);
@@ -78,7 +74,7 @@ interface NewestInLayer extends Life {
   readonly isTombstone: boolean;
 }
 
-/** A key with several versions, of which some are not merged yet. */
+/** The merge's progress within a key that has several versions. Such a key may take more than one `step`. */
 interface OpenKey {
   readonly bytes: Bytes;
   readonly start: number;
@@ -86,13 +82,13 @@ interface OpenKey {
   /** The history floor for this key; Infinity if only the newest version is kept. */
   readonly floor: number;
   /**
-   * `below[n]` is the newest version of the key in the next source that is older than source n. Its puts are added to the
-   * counts of source n.
+   * `below[n]` summarizes the key's versions in the sources older than source n. It is needed to compute `created` and
+   * `count` across all sources.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */
   previous: number;
-  /** Tombstones that are kept only if an older version of the key is kept, too. */
+  /** Sequence numbers of tombstones that are held back. They are written only if an older value of the key is kept. */
   readonly waiting: number[];
 }
 
@@ -102,10 +98,7 @@ interface OpenKey {
  */
 export class Merge {
   readonly #rules: MergeRules;
-  /**
-   * Memory for a row that the merge has changed. The next changed row uses the same memory. This is possible because
-   * `RowSink.add` copies the row.
-   */
+  /** Scratch buffer for a row that the merge modifies. Reusing it is safe, because `RowSink.add` copies the row. */
   #scratch = new Uint8Array(1024);
   /** A binary heap of the sources: the smallest key first, and for equal keys the newest source first. */
   readonly #heap: HeapEntry[] = [];
@@ -122,7 +115,7 @@ export class Merge {
     return this.#heap.length === 0;
   }
 
-  /** Whether the last step has handled all versions of its key. Only then may a file end. */
+  /** Whether the last `step` finished all versions of its key. Only then may the caller start a new output file. */
   get isBetweenKeys(): boolean {
     return this.#open === undefined;
   }
@@ -180,7 +173,9 @@ export class Merge {
     sink.add(this.#scratch, 0, keyEnd - keyStart, length, sequence);
   }
 
-  /** Whether the row belongs to `dropped` and is older than the history floor. Then nobody needs it any more. */
+  /**
+   * Whether the row can be discarded because its key starts with `dropped.prefix` and it is older than the history floor.
+   */
   #isDropped(bytes: Bytes, keyStart: number, keyEnd: number, sequence: number): boolean {
     const { dropped, historyFloor } = this.#rules;
     return (
@@ -192,8 +187,8 @@ export class Merge {
   }
 
   /**
-   * Begins a key with several versions. The arguments are its newest version, which was just taken from the source with
-   * the number `layer`. Every other source that contains the key stands on its own newest version now.
+   * Prepares to merge a key that has several versions. The arguments describe its newest version, just taken from source
+   * `layer`. All other sources that have the key must still be at their newest version of it.
    */
   #openKey(
     layer: number,
@@ -223,7 +218,7 @@ export class Merge {
     return { bytes, start, end, floor, below, previous: Infinity, waiting: [] };
   }
 
-  /** Merges more versions of a key. Returns how many there were. */
+  /** Merges up to `versionsPerStepMax` further versions of the key `open`. Returns how many it consumed. */
   #continueKey(sink: RowSink, open: OpenKey): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];
@@ -253,8 +248,8 @@ export class Merge {
   ): void {
     const { previous, waiting } = open;
     if (sequence > previous) throw new DecodeError("an older layer holds a newer version of a key");
-    // `previous` is the next newer version. If it is at or below the floor, every read that is still possible sees
-    // `previous` or a newer version, and never this older one.
+    // This version was overwritten at sequence number `previous`. If that is at or below the history floor, no read can
+    // see this version any more.
     const isSeen = previous === Infinity || (sequence < previous && previous > open.floor);
     open.previous = sequence;
     if (!isSeen || this.#isDropped(open.bytes, open.start, open.end, sequence)) return;

@@ -5,12 +5,9 @@ import type { RowSource } from "../run/row-stream.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Merge, type MergeRules } from "./merge.ts";
 
-/**
- * While the worker builds a run, it looks at the clock only after each group of this many keys, because each look takes
- * time.
- */
+/** `work` checks whether its time slice is over only after every this many keys, because reading the clock is slow. */
 const keysPerLook = 128;
-/** Length of a slice of work, in ms. The worker reads new orders between slices. */
+/** Length of one time slice of a flush or merge, in ms. The worker handles new messages between slices. */
 const sliceMs = 4;
 
 export interface RunBuildOptions extends RunWriterOptions {
@@ -55,7 +52,10 @@ export class RunBuild {
     return this.#merge.nextKey();
   }
 
-  /** Works for about 4 ms. Returns whether the build has ended. */
+  /**
+   * Merges rows into files for about 4 ms. Returns true when the input is exhausted, or `keysMax` or `filesMax` is
+   * reached.
+   */
   work(): boolean {
     const untilMs = this.#env.monotonicMs() + sliceMs;
     do {
@@ -90,7 +90,9 @@ export class RunBuild {
     return true;
   }
 
-  /** The merge does not know which file a damaged record came from, so the error names all sources. */
+  /**
+   * Calls `run`, and turns a DecodeError into CORRUPTION. The error names all inputs, because the damaged one is unknown.
+   */
   #withSourceNames<T>(run: () => T): T {
     try {
       return run();

@@ -8,8 +8,8 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * If there are fewer samples and fewer bytes of old versions than this, the store is small. Then flushes never wait for
- * merges, even if there is much garbage.
+ * Garbage can delay flushes only in a large store: one with at least this many sampled keys (one key in 256 is sampled),
+ * or at least `agedBytesToThrottleMin` bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
@@ -17,7 +17,7 @@ const agedBytesToThrottleMin = 64 * 1024 * 1024;
 export interface SpaceEstimate {
   /** Size of all files, divided by the size of the versions that reads can still see. 1 means no garbage. */
   readonly ratio: number;
-  /** Whether the store is so large that flushes may have to wait for merges. */
+  /** Whether the store is large enough that flushes should wait for merges when `ratio` is too high. */
   readonly isThrottling: boolean;
 }
 
@@ -32,8 +32,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
   let hidden = part * (total - aging);
   if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // In a single run, only old versions are garbage, and `aged` counts them. An inexact estimate could start one merge
-  // after the other.
+  // With a single run, no rows are hidden by a newer run. Ignore the sampled estimate, whose error could trigger endless
+  // merges.
   if (runs.length <= 1) hidden = 0;
   return {
     ratio: total / Math.max(total - aged - hidden, 1),
@@ -42,8 +42,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Returns the size of the garbage in the worst case: all runs contain the same keys. Then only the largest run and the
- * versions above the history floor are needed. Used if there are too few samples for an estimate.
+ * Estimates the bytes that newer runs have overwritten, when there are too few sampled keys. Assumes the worst case, that
+ * all runs have the same keys: only the largest run and the versions above the history floor are live.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

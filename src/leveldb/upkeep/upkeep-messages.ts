@@ -15,12 +15,9 @@ export interface UpkeepOptions extends Retention {
   readonly layout: TableLayout;
 }
 
-/**
- * An order from the store to its worker. Orders consist of plain data and shared memory, so that they can go to another
- * thread.
- */
+/** A message from the store to its worker thread. It may contain only plain data and shared memory. */
 export type UpkeepOrder =
-  /** The first order. The worker owns the folder from now on. `manifest` is the present MANIFEST. */
+  /** The first message to the worker. From now on only the worker changes the folder. `manifest` is the current MANIFEST. */
   | {
       readonly kind: "begin";
       readonly folder: string;
@@ -28,8 +25,8 @@ export type UpkeepOrder =
       readonly options: UpkeepOptions;
     }
   /**
-   * Write a sealed memtable, which takes no more writes, to disk as a new run. `sequence` is the store's last sequence
-   * number at the time of the seal, and `applied` is the last log entry that the store had applied then.
+   * Write a sealed (immutable) memtable to disk as a new run. `sequence` and `applied` are the store's last sequence
+   * number and last applied log entry at the time of sealing.
    */
   | {
       readonly kind: "flush";
@@ -46,14 +43,11 @@ export type UpkeepOrder =
   | { readonly kind: "remove"; readonly number: number }
   /** Merge all rows of the range into one run. The worker answers with "compacted". */
   | { readonly kind: "compact"; readonly range: CompactedRange }
-  /**
-   * Says whether there are few writes now. With few writes, the worker merges earlier, so that the store has less
-   * garbage.
-   */
+  /** Says whether the write load is low. While it is, the worker merges more eagerly to reclaim disk space. */
   | { readonly kind: "rest"; readonly isResting: boolean }
   | ({ readonly kind: "install" } & InstallOrder);
 
-/** The work of flushes and merges since the worker began. */
+/** Cumulative statistics of flushes and merges since the worker thread started. */
 export interface UpkeepWork {
   readonly flushes: number;
   readonly merges: number;
@@ -94,10 +88,7 @@ export type UpkeepReport =
       readonly isFlush: boolean;
       readonly install: number | undefined;
       readonly work: UpkeepWork;
-      /**
-       * Estimated size of all files, divided by the estimated size of the newest versions of all keys. Example: with
-       * 1.5, a third of the files is garbage.
-       */
+      /** Estimated size of all files divided by the size of the live data. At 1.5, a third of the bytes is garbage. */
       readonly spaceRatio: number;
       /** Size of the data that the present merges still have to read, in bytes. */
       readonly mergeDebtBytes: number;

@@ -16,9 +16,8 @@ import {
 } from "./upkeep-messages.ts";
 
 /**
- * A sealed memtable: it takes no more writes, and waits until the worker has written it to disk. `sequence` is the
- * store's last sequence number at the time of the seal, and `applied` is the last log entry that the store had applied
- * then.
+ * An immutable memtable that waits to be flushed. `sequence` and `applied` are the store's last sequence number and last
+ * applied log entry at the time of sealing.
  */
 export interface Sealed {
   readonly memtable: Memtable;
@@ -40,9 +39,8 @@ export interface UpkeepThreadOptions extends UpkeepOptions {
 }
 
 /**
- * The store's connection to its worker: the thread that writes and merges the files of the store. The worker starts
- * with the first order. Sealed memtables go to the worker, oldest first. The worker builds a run (one or several sorted
- * files) from each. Reads use the memtable until its run is in MANIFEST, the list of the store's files.
+ * The store's handle on its worker thread, which flushes memtables and merges runs. It starts the thread on first use,
+ * sends it work, and applies its reports. A sealed memtable stays readable here until its run is in MANIFEST.
  */
 export class UpkeepThread {
   readonly runs: RunFolder;
@@ -51,20 +49,16 @@ export class UpkeepThread {
   #thread: WorkerThread | undefined;
   /** The sealed memtables, newest first, because reads begin with the newest. */
   #sealed: readonly Sealed[] = [];
-  /**
-   * The last install, if there was one. An install replaces the whole content of the store by the state of another
-   * store.
-   */
+  /** The most recent install of another store's state, if any. It may already be over. */
   #install: Install | undefined;
   #installs = 0;
   /**
-   * True if the store has waited for the worker, and the worker made no progress. Then `close` waits for it only a short
-   * time.
+   * Set when a flush has timed out without progress of the worker. `close` then waits only `hangingEndMs` for the worker.
    */
   #isHanging = false;
   /** Number of reports from the worker so far. If it rises, the worker is making progress. */
   #reports = 0;
-  /** The ranges that wait for their compaction. The worker knows only the first one. */
+  /** Queue of pending `compactRange` requests. Only the first one has been sent to the worker. */
   readonly #compacted: CompactedRange[] = [];
   #isResting = false;
   #failure: KvraftError | undefined;
@@ -91,7 +85,7 @@ export class UpkeepThread {
     return this.#failure;
   }
 
-  /** Number of short pieces of work that the worker has finished. If it rises, the worker is making progress. */
+  /** A progress counter: the number of time slices that the worker thread has completed. */
   get slices(): number {
     return this.#thread?.slices ?? 0;
   }
@@ -100,10 +94,7 @@ export class UpkeepThread {
     return this.#work;
   }
 
-  /**
-   * Estimated size of all files, divided by the estimated size of the newest versions of all keys. Example: with 1.5, a
-   * third of the files is garbage.
-   */
+  /** Estimated size of all files divided by the size of the live data. At 1.5, a third of the bytes is garbage. */
   get spaceRatio(): number {
     return this.#spaceRatio;
   }
@@ -118,9 +109,8 @@ export class UpkeepThread {
   }
 
   /**
-   * Begins an install, which replaces the whole content of the store by the state of another store. Requires that no
-   * other install is under way. At the end, the sealed memtables are dropped, because their writes belong to the old
-   * content. Then the hook `installed` is called.
+   * Starts replacing the store's content by another store's state. No other install may be under way. On success, the
+   * sealed memtables are dropped with the rest of the old content, and then `hooks.installed` is called.
    */
   beginInstall(hooks: InstallHooks, checkNewer: (state: InstallState) => void): Install {
     this.#checkFailure();
@@ -143,7 +133,7 @@ export class UpkeepThread {
   }
 
   rest(isResting: boolean): void {
-    // A store without runs has no garbage, so do not start a worker only for this order.
+    // Sending a message starts the worker thread. Avoid that for a store without runs, which has nothing to merge.
     if (isResting === this.#isResting || (this.#thread === undefined && this.runs.runs.length === 0)) return;
     this.#isResting = isResting;
     this.#send({ kind: "rest", isResting });
@@ -176,14 +166,14 @@ export class UpkeepThread {
     return this.#compacted.length > 0 && this.#failure === undefined;
   }
 
-  /** Lets the worker merge all rows of the range into one run, after the ranges of earlier calls. */
+  /** Queues a request for the worker to merge all rows in `range` into one run. Requests run one at a time, in order. */
   beginCompaction(range: CompactedRange): void {
     if (this.#sealed.length === 0 && !touchesRange(this.runs.manifest.runs, range)) return;
     this.#checkFailure();
     if (this.#compacted.push(range) === 1) this.#send({ kind: "compact", range });
   }
 
-  /** Blocks until all ranges are merged. */
+  /** Blocks until all compactions queued by `beginCompaction` are done. */
   finishCompactions(): void {
     while (this.isCompacting) this.#wait();
   }
@@ -253,8 +243,7 @@ export class UpkeepThread {
     const install = this.#install;
     if (this.#failure !== undefined) return;
     if (install?.number === report.install && !install.isOver) install.receive(report);
-    // This install (replacement of the content) was abandoned, but the worker had already built a file for it. No
-    // MANIFEST will name the file.
+    // The worker built this file for an install that has since been cancelled, so have it deleted.
     else if (report.step === "built") this.#send({ kind: "remove", number: report.file.number });
   }
 
@@ -292,10 +281,7 @@ export class UpkeepThread {
     if (this.#failure === undefined) this.#reading(() => this.runs.prepare(file));
   }
 
-  /**
-   * Calls `open`, which opens files, and returns whether it succeeded. If a file cannot be opened, the store accepts no
-   * more work, as after a failed write.
-   */
+  /** Runs `open`, a callback that opens new table files. On a KvraftError, marks the store as failed and returns false. */
   #reading(open: () => void): boolean {
     try {
       open();

@@ -37,19 +37,13 @@ import { RunBuild } from "./run-build.ts";
 import { bytesOf, bytesOfRun, estimateSpace } from "./space-estimate.ts";
 import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from "./upkeep-messages.ts";
 
-/**
- * A step of a merge stops after this many keys, even if its file is still small. The end of a step saves the progress
- * of the merge in MANIFEST.
- */
+/** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
 const keysPerStepMax = 1_000_000;
-/**
- * If the size of all files, divided by the size of the newest versions of all keys, is above this value, all runs
- * are merged.
- */
+/** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
 /**
- * The same limit as `spaceRatioBusy`, for times with few writes: above it, all runs are merged. Merges then disturb few
- * callers, so the worker can merge more often and leave less garbage.
+ * With few writes, all runs are merged when the files take more than this many times the size of the live data. It is
+ * lower than `spaceRatioBusy`, because merges then slow down few callers.
  */
 const spaceRatioResting = 1.1;
 /** While there is too much garbage, merges must read this many bytes for each byte that a flush has written. */
@@ -68,16 +62,12 @@ interface MergeStep {
 }
 
 /**
- * The part of the store that runs in a thread of its own, the worker. It does all slow work on the files of the store:
+ * The store's background worker, which runs in its own thread. It flushes sealed memtables into new runs, merges runs,
+ * replaces MANIFEST, and removes obsolete files.
  *
- * - It writes each sealed memtable, which takes no more writes, to disk as a new run: one or several sorted files. This
- *   is a flush.
- * - It merges several runs into one.
- * - It replaces MANIFEST, the list of the store's files, and removes files that are no longer needed.
- *
- * A merge has steps, and each step writes one file. MANIFEST is replaced after each step. So a merge needs little
- * temporary space and continues after a crash. A flush goes before a merge, even in the middle of a step. After a
- * failure the worker does nothing more, because nobody knows what is on the disk.
+ * A merge writes one file per step and then updates MANIFEST, so it needs little temporary space and resumes after a
+ * crash. Flushes normally take priority, even in the middle of a step. After an error the worker stops, because the state
+ * of the disk is unknown.
  */
 export class Upkeep implements WorkerService {
   readonly #env: WorkerEnv;
@@ -86,10 +76,7 @@ export class Upkeep implements WorkerService {
   #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
   #nextNumber = 0;
-  /**
-   * For each file that MANIFEST names, by its number, a sample of its keys. The samples show how much garbage there
-   * is.
-   */
+  /** The sampled keys of each file in MANIFEST, by file number. They are used to estimate the store's garbage. */
   readonly #samples = new Map<number, FileSample>();
   readonly #flushes: Flush[] = [];
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
@@ -104,7 +91,7 @@ export class Upkeep implements WorkerService {
    * slows down the writers. Otherwise they could add garbage faster than merges remove it.
    */
   #mergeFirstBytes = 0;
-  /** The work for a caller of `compactRange`. Earlier merges end first, and no other merge begins meanwhile. */
+  /** The `compactRange` request in progress. It waits for running merges to finish, and keeps new ones from starting. */
   #compaction: Compaction | undefined;
   #spaceRatio = 1;
   #hasFailed = false;
@@ -116,7 +103,7 @@ export class Upkeep implements WorkerService {
   }
 
   receive(message: unknown): void {
-    // Only the store sends messages to its worker, and all of them are orders.
+    // The cast is safe: only `UpkeepThread` posts messages to this worker.
     const order = message as UpkeepOrder;
     this.#guard(() => this.#receive(order));
   }
@@ -229,8 +216,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: [source],
-      // `isBottom` says that the disk contains no older versions of the keys. This is true if there are no runs. Only a
-      // merge could add a run before the flush ends, and without runs there is nothing to merge.
+      // With no runs on disk, this flush writes the oldest run and may drop tombstones (`isBottom`). No other run can
+      // appear before it finishes.
       rules: this.#rules(this.#known.runs.length === 0, flush.historyFloor),
       tableBytesMax: this.#options.tableBytesMax,
       keysMax: Infinity,
@@ -274,7 +261,7 @@ export class Upkeep implements WorkerService {
     return true;
   }
 
-  /** Does the next step of compacted-range.ts. Requires that no merge is under way. */
+  /** Advances a `compactRange` request by one of the steps listed in compacted-range.ts. No merge may be running. */
   #continueCompaction(compaction: Compaction): void {
     const { runs } = this.#known;
     if (compaction.hasMerge === true) {
@@ -319,8 +306,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: sources,
-      // Use the floor in MANIFEST, even if there is a higher one already. After a crash, the one in MANIFEST is valid
-      // again.
+      // Use the durable history floor from MANIFEST. A higher one that is not flushed yet would be rolled back by a
+      // crash, and reads would then need the dropped versions.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
@@ -331,8 +318,8 @@ export class Upkeep implements WorkerService {
   }
 
   /**
-   * Notes a merge of these runs in memory, if there are any. The file MANIFEST does not change yet: the next
-   * flush or the next step of a merge replaces it.
+   * Registers a merge of the runs in `range`, if any, in the in-memory manifest. The next flush or merge step makes it
+   * durable.
    */
   #beginMerge(range: MergeRange | undefined): void {
     const { runs, merges } = this.#known;
@@ -383,8 +370,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // `readBytes` counts only files that were read to their end. It is too low if the step has ended inside a large
-    // file. So use the number of written bytes if it is higher.
+    // Credit this step against the merge work that flushes wait for. `readBytes` omits partly read input files, so use
+    // the bytes written if they are more.
     this.#mergeFirstBytes -= Math.max(readBytes, bytesOf(outputs.map(({ file }) => file)));
     this.#work.mergeWrittenBytes += bytesOf(outputs.map(({ file }) => file));
     if (isDone) this.#work.merges++;
@@ -403,7 +390,7 @@ export class Upkeep implements WorkerService {
     this.#send({ kind: "line", text });
   }
 
-  /** Whether another merge may begin while others are under way. Then a small merge need not wait for a large one. */
+  /** Whether a new merge may start. Several can be under way, so that a small merge need not wait for a large one. */
   get #canBeginAnother(): boolean {
     return this.#compaction === undefined && this.#known.merges.length < mergesMax;
   }
@@ -444,8 +431,7 @@ export class Upkeep implements WorkerService {
   #receiveInstall(order: InstallOrder): void {
     const { install } = order;
     if (order.step === "begin") this.#incoming = this.#beginInstall(install);
-    // An install replaces the whole content of the store. Ignore an order for an earlier install, which was refused or
-    // abandoned.
+    // Ignore late messages for an install that was already refused or cancelled.
     if (this.#incoming?.install !== install) return;
     if (order.step === "add") this.#incoming.add(order.rows);
     else if (order.step === "finish") this.#incoming.finish(order);
@@ -480,12 +466,12 @@ export class Upkeep implements WorkerService {
     this.#incoming = undefined;
   }
 
-  /** Makes the installed state the only content of the store. */
+  /** Completes an install: cancels all flushes and merges, and writes a MANIFEST that lists only the files of `incoming`. */
   #replace(incoming: InstallBuild, { sequence, applied, historyFloor = sequence }: InstallState): void {
     this.end();
     this.#flushes.length = 0;
     this.#mergeFirstBytes = 0;
-    // A caller of `compactRange` may still wait. Its merge was abandoned, and begins again for the new state.
+    // The install has cancelled all merges. Restart a pending `compactRange` request on the new content.
     this.#compaction &&= { range: this.#compaction.range };
     const parts = incoming.outputs.map(({ file }) => ({ file, from: undefined }));
     const runs = parts.length === 0 ? [] : [{ id: this.#nextNumber++, parts }];
@@ -495,7 +481,9 @@ export class Upkeep implements WorkerService {
 
   // ---- MANIFEST ----
 
-  /** Replaces MANIFEST by one that names the new files. The names of the files become durable first. */
+  /**
+   * Syncs the folder entries of the new files in `build`, then writes `manifest` as MANIFEST and reports it to the store.
+   */
   #install(
     manifest: Manifest,
     build: { readonly outputs: readonly BuiltFile[] },
@@ -566,7 +554,7 @@ export class Upkeep implements WorkerService {
   }
 }
 
-/** A run has at most about this number of files. So a large run has larger files, and few files are open. */
+/** A merge sizes its output files so that a run has at most about this many. This limits the number of open files. */
 const filesPerRun = 64;
 /** Number of merges that may be under way at once. */
 const mergesMax = 4;
