@@ -26,10 +26,7 @@ export function parseAddress(text: string): Address | undefined {
   return isHost && isPort(port) ? { host: canonicalHost(host), port } : undefined;
 }
 
-/**
- * Parses an address at which other machines reach a server. Returns undefined also for 0.0.0.0 and `::`, because these
- * two addresses name no machine.
- */
+/** Like `parseAddress`, but also rejects the wildcards 0.0.0.0 and `::`, which other machines cannot connect to. */
 export function parseFindableAddress(text: string): Address | undefined {
   const address = parseAddress(text);
   return address === undefined || isAnyHost(address.host) ? undefined : address;
@@ -48,7 +45,7 @@ export function splitServers(text: string): string[] {
   return list.split(",").map((part) => part.trim());
 }
 
-/** Returns the text of an address. `parseAddress` can read this text. */
+/** Formats an address as `host:port`, or `[host]:port` for IPv6. The inverse of `parseAddress`. */
 export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
@@ -63,7 +60,7 @@ export function isHost(text: string): boolean {
   return text.includes(":") ? isIpv6(text) : isHostName(text);
 }
 
-/** Returns the standard spelling of a host: a name in small letters, an IPv6 address as in RFC 5952. */
+/** Returns the standard spelling of a host: a name in lower case, an IPv6 address as in RFC 5952. */
 export function canonicalHost(host: string): string {
   if (!host.includes(":")) return host.toLowerCase();
   const [address = "", zone] = host.split("%");
@@ -79,8 +76,8 @@ export function isAnyHost(host: string): boolean {
 }
 
 /**
- * Returns a text for comparing two addresses. If the texts are equal, both addresses lead to the same port of the same
- * machine. Different texts prove nothing, because two names may lead to one machine.
+ * Returns a normalized `host:port` for comparing addresses: `localhost:1` and `127.0.0.1:1` give the same result. It does
+ * no DNS lookup, so different results may still mean the same server.
  */
 export function placeOf({ host, port }: Address): string {
   const plain = canonicalHost(host).replace(/^::ffff:(?=[\d.]+$)/, "");
@@ -129,7 +126,7 @@ function isIpv6(text: string): boolean {
   return sides.length === 2 ? groups.length <= 7 : groups.length === 8;
 }
 
-/** Returns the eight numbers of an IPv6 address without a zone. */
+/** Expands an IPv6 address into its eight 16-bit groups. `address` must have no zone suffix such as `%eth0`. */
 function ipv6Groups(address: string): number[] {
   const [head = [], tail = []] = address.split("::").map((side) => (side === "" ? [] : side.split(":")));
   const numbers = (parts: readonly string[]) =>

@@ -1,4 +1,4 @@
-/** A byte string. All keys and values inside kvraft are byte strings. Text is converted to UTF-8 where it enters. */
+/** A byte string. All keys and values inside kvraft are byte strings. Text input is encoded as UTF-8. */
 export type Bytes = Uint8Array;
 
 export const emptyBytes: Bytes = new Uint8Array(0);
@@ -15,7 +15,7 @@ export function compareBytes(a: Bytes, b: Bytes): number {
   return Buffer.compare(a, b);
 }
 
-/** Compares source[start, end) with other bytes, as `compareBytes` does. Creates no view of the source. */
+/** Compares source[start, end) with other bytes, as `compareBytes` does. Avoids allocating a `subarray`. */
 export function compareRange(source: Bytes, start: number, end: number, other: Bytes): number {
   const limit = Math.min(end - start, other.length);
   for (let at = 0; at < limit; at++) {
@@ -52,8 +52,7 @@ export function toHex(bytes: Bytes): string {
 }
 
 /**
- * Decodes hexadecimal digits in small or capital letters. Returns undefined when the text has other characters or an
- * odd length.
+ * Decodes hexadecimal digits in lower or upper case. Returns undefined when the text has other characters or an odd length.
  */
 export function fromHex(text: string): Bytes | undefined {
   if (text.length % 2 !== 0 || !/^[0-9a-fA-F]*$/.test(text)) return undefined;
@@ -74,18 +73,16 @@ export function copyRange(source: Bytes, start: number, end: number, target: Byt
   bufferCopy.call(source as Buffer, target, at, start, end);
 }
 
-/** Returns a copy with its own memory. So a small value does not keep a large buffer in memory. */
+/** Copies the bytes into a new buffer. Use it so that a small view does not keep a large buffer alive. */
 export function copyBytes(bytes: Bytes): Bytes {
   return new Uint8Array(bytes);
 }
 
 /**
- * Returns the same bytes in a form that a caller can keep for a long time. `bytes` is a view of `chunk`, so it keeps
- * the whole chunk in memory.
+ * Makes `bytes`, a view into `chunk`, cheap to keep for a long time. Returns a copy if the view would keep alive a chunk of
+ * over 1 KiB and over twice its size; otherwise returns `bytes` itself.
  *
- * The result is a copy if the view is smaller than half of a large chunk. For a small chunk, a copy would take time and
- * save little memory. `chunk` is a parameter, because `bytes.buffer` creates an object, and this takes more time than
- * most copies.
+ * The caller passes `chunk` because reading `bytes.buffer` allocates an object, which is slower than most copies.
  */
 export function ownedBytes(bytes: Bytes, chunk: Bytes): Bytes {
   return chunk.length > smallChunkBytes && 2 * bytes.length < chunk.length ? copyBytes(bytes) : bytes;

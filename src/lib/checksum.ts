@@ -8,11 +8,14 @@ import type { Bytes } from "./bytes.ts";
  * length 0, no content, checksum 0. Use another seed where this matters.
  */
 export function crc32(bytes: Bytes, seed = 0): number {
-  // For an empty array without memory, zlib returns 0 instead of the seed.
+  // Handle empty input here: zlib may return 0 for it instead of the seed.
   return bytes.length === 0 ? seed : fastestCrc32(bytes, seed);
 }
 
-/** Bun has a native checksum, and so has Node.js from version 20.16 on. Loading node:zlib would delay each start on Bun. */
+/**
+ * The runtime's native CRC-32, or a JavaScript fallback before Node.js 20.16. On Bun it avoids node:zlib, because loading
+ * that module slows down startup.
+ */
 const fastestCrc32: (bytes: Bytes, seed: number) => number =
   typeof Bun === "undefined"
     ? (process.getBuiltinModule?.("node:zlib").crc32 ?? portableCrc32())

@@ -1,5 +1,5 @@
 /**
- * The binary encoding of messages and files. Numbers are little endian, and the bytes do not contain their types.
+ * The binary encoding of messages and files. Numbers are little endian, and values carry no type tags.
  *
  *     u8 u16 u32   fixed width
  *     u53          8 bytes, a non-negative safe integer
@@ -15,10 +15,7 @@
 import { assert } from "./assert.ts";
 import { type Bytes, copyRange, emptyBytes, fromHex, toUtf8 } from "./bytes.ts";
 
-/**
- * The bytes do not have the expected form. ByteReader throws this error, and the code that received the bytes catches
- * it.
- */
+/** Thrown for malformed or truncated input. Code that decodes bytes from the network or the disk must catch it. */
 export class DecodeError extends Error {
   override readonly name = "DecodeError";
 }
@@ -54,8 +51,8 @@ export class ByteWriter {
   }
 
   /**
-   * The whole buffer: `length` written bytes, and then unused space. It is valid until the next append or `clear()`.
-   * To read this property is faster than to call `view()`, which creates an object.
+   * The whole buffer: `length` written bytes, and then unused space. It is valid until the next append or `clear()`. Faster
+   * than `view()`, which allocates an object.
    */
   get memory(): Bytes {
     return this.#bytes;
@@ -136,7 +133,7 @@ export class ByteWriter {
     this.#bytes[this.#length++] = rest;
   }
 
-  /** Appends the bytes without their length. */
+  /** Appends `bytes` without a length prefix. */
   raw(bytes: Bytes): void {
     this.#grow(bytes.length);
     this.#bytes.set(bytes, this.#length);
@@ -148,7 +145,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** Appends the bytes of `source` from `start` to `end`, after their length. Creates no view of the source. */
+  /** Appends source[start, end) with a varint length prefix. Avoids allocating a `subarray`. */
   bytesBetween(source: Bytes, start: number, end: number): void {
     this.varint(end - start);
     this.#grow(end - start);
@@ -282,18 +279,14 @@ export class ByteReader {
     return this.source.subarray(at, at + count);
   }
 
-  /**
-   * Reads a length and returns this number of bytes as a view of the source. Throws when the length is higher than
-   * `most`.
-   */
+  /** Reads a length-prefixed byte string, as a view into `source`. Throws DecodeError if it is longer than `most`. */
   bytes(most = Number.MAX_SAFE_INTEGER): Bytes {
     const length = this.#length(most);
-    // To create a view takes a tenth of a microsecond. Many byte strings are empty, and all of them can use the same
-    // object.
+    // Empty byte strings are common. Sharing one object for them saves allocating a view (0.1 microseconds each).
     return length === 0 ? emptyBytes : this.raw(length);
   }
 
-  /** Reads a length and skips this number of bytes. Returns the length. */
+  /** Skips a length-prefixed byte string and returns its length. Throws DecodeError if it is longer than `most`. */
   skip(most = Number.MAX_SAFE_INTEGER): number {
     const length = this.#length(most);
     this.#need(length);
@@ -319,7 +312,7 @@ export class ByteReader {
     return this.raw(this.remaining);
   }
 
-  /** Throws when bytes are left. */
+  /** Call after reading the last field. Throws DecodeError if unread bytes remain. */
   end(): void {
     if (this.remaining !== 0) throw new DecodeError(`${this.remaining} bytes follow the end of a record`);
   }

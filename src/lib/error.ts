@@ -50,8 +50,8 @@ export class KvraftError extends Error {
 }
 
 /**
- * The advice for an operator whose node cannot continue. The advice must never be to restore the data folder from a
- * copy. An older copy lacks votes and log entries that the node has already confirmed to other members.
+ * The advice for an operator whose node has a damaged or unusable data folder. Never advise restoring the folder from a
+ * copy: an older copy lacks votes and log entries that the node has already confirmed to other members.
  */
 export const replaceNodeAdvice =
   "replace this node: empty its data folder, start the server with --join, then run kvraft member replace";

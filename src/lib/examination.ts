@@ -1,4 +1,4 @@
-/** The results of a check that reads files and does not change them: its progress and its findings. */
+/** Types for the progress and results of read-only integrity checks of files, such as those of `kvraft doctor`. */
 import type { ErrorCode, KvraftError } from "./error.ts";
 
 /**
@@ -19,15 +19,15 @@ export interface Finding {
   readonly wanted: string;
 }
 
-/** How far a check has come: `done` bytes of `total` bytes were examined. */
+/** The progress of a file integrity check: `done` of `total` bytes have been examined. */
 export interface Progress {
   readonly done: number;
   readonly total: number;
 }
 
 /**
- * Returns only the problem from an error message. Most messages have the form `Cannot ACTION "FILE": PROBLEM; ADVICE`.
- * The other parts are left out, because a report prints them once for all findings.
+ * Extracts PROBLEM from an error message of the form `Cannot ACTION "FILE": PROBLEM; ADVICE`, for reports that print the
+ * file and the advice separately. Other messages are returned whole.
  */
 export function problemOf(error: KvraftError): string {
   const found = /^Cannot .*?"(?: at [^:]*)?: (.*?)(?:; [^;]*)?$/s.exec(error.message)?.[1] ?? error.message;

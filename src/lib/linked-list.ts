@@ -6,8 +6,8 @@ export interface Linked<Item> {
 }
 
 /**
- * A doubly linked list. To remove an item takes the same short time for any length of the list, unlike in an array.
- * An item can be in only one list at a time. Items may be removed during an iteration.
+ * A doubly linked list. The items hold the links, so removal takes constant time. An item can be in only one list at a
+ * time. Items may be removed during an iteration.
  */
 export class LinkedList<Item extends Linked<Item>> {
   first: Item | undefined = undefined;
