@@ -39,8 +39,8 @@ export interface ServerConfig {
   readonly history: History;
   readonly logLevel: LogLevel;
   /**
-   * While this server is the leader, it does not raise the level of the cluster above this number. The level decides
-   * which commands the Raft log may contain (kv/DESIGN.md). Undefined means no limit.
+   * Caps the cluster's feature level, which decides the commands that the Raft log may contain (kv/DESIGN.md). As leader,
+   * this server does not raise the level above this number. Undefined means no cap.
    */
   readonly levelMax?: number;
 }
@@ -82,40 +82,25 @@ export interface Limits {
    * The maximum number of client requests that wait for an answer, over all connections. Further requests are refused.
    */
   readonly requestsInFlight: number;
-  /**
-   * The maximum number of reply bytes that wait because one client has not read them. A client with more is
-   * disconnected.
-   */
+  /** The maximum bytes of replies buffered for one client that reads too slowly. Above it, the client is disconnected. */
   readonly clientOutputBytes: number;
   /**
    * The maximum memory for all clients together, in bytes. It holds incomplete requests, and replies that clients have
    * not read yet.
    */
   readonly clientBytes: number;
-  /**
-   * The store collects writes in memory. When they take this many bytes, it writes them to disk as a run (a sorted
-   * file).
-   */
+  /** The size in bytes at which the store flushes its memtable to a sorted file on disk. */
   readonly memtableBytes: number;
   /**
    * The size of a segment file of the Raft log, in bytes. When the next entries do not fit into it, a new segment
    * begins.
    */
   readonly segmentBytes: number;
-  /**
-   * The number of log entries that are kept although the store already contains their effects. Followers that lack only
-   * these entries do not need a snapshot.
-   */
+  /** How many of the newest Raft log entries compaction keeps, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /**
-   * When the newest log entries take at least this many bytes, older entries need not be kept, even when fewer than
-   * `logTailEntries` stay.
-   */
+  /** Log compaction may keep fewer than `logTailEntries` entries if the kept ones take at least this many bytes. */
   readonly logTailBytes: number;
-  /**
-   * Each time after this many log entries, the members compare the hashes of their states, to find a member with other
-   * data. 0 means never.
-   */
+  /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;
   /**
    * The leader refuses new commands as busy while the commands that it has proposed, but not yet committed, take more
@@ -125,17 +110,17 @@ export interface Limits {
 }
 
 /**
- * How much of the past can be read. The limit that keeps the least applies. Only the setting of the leader counts. The last
- * minute is always kept, and so is, for a while, what clients are reading.
+ * Limits how many old revisions of the database stay readable. The strictest limit wins, and the leader's settings apply to
+ * the whole cluster. Exempt are the last minute of changes and, for a limited time, revisions that clients are reading.
  */
 export interface History {
-  /** Keeps this many revisions. Each change of the database has a revision. */
+  /** The maximum number of old revisions to keep. Each change to the database has a revision. */
   readonly revisions: number;
-  /** Keeps the changes of this many milliseconds. */
+  /** The maximum age of the old revisions to keep, in milliseconds. */
   readonly ageMs: number;
-  /** Keeps changes whose keys and values take this many bytes together. */
+  /** The maximum total size of the keys and values in the history, in bytes. */
   readonly bytes: number;
-  /** The changes of this many milliseconds are always kept. Only tests change this. */
+  /** Revisions younger than this many ms are kept, whatever the other limits say. Only tests change this value. */
   readonly leastMs: number;
 }
 
@@ -189,10 +174,7 @@ export const defaultTimeoutMs = 5_000;
 /** The maximum size of a configuration file in bytes. The longest list of servers needs less than 1% of this. */
 export const configBytesMax = 1024 * 1024;
 
-/**
- * The shortest and the longest timeout of a request, in milliseconds. They hold for the configuration file and for
- * --timeout.
- */
+/** The allowed range of a client's request timeout, in ms, both in the configuration file and for `--timeout`. */
 export const timeoutRangeMs = { min: 1, max: 3_600_000 } as const;
 
 /**

@@ -18,7 +18,10 @@ export interface GivenSetting {
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
 const clientVariables: readonly string[] = ["KVRAFT_ENDPOINTS", "KVRAFT_HISTFILE"];
-/** Environment variables that `lock`, `elect` and `watch` set for the command that they run. That may be kvraft itself. */
+/**
+ * Variables that `kvraft lock`, `elect` and `watch` pass to their child process. The child may be kvraft itself, so they
+ * must not be reported as unknown settings.
+ */
 const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "REVISION"].map(
   (name) => prefix + name,
 );
@@ -27,7 +30,7 @@ export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
-  /** The names of the variables for all settings that `find` was asked for. Most of these variables are not set. */
+  /** Every variable name that `find` has looked up, set or not. `unknown` uses them as the list of valid names. */
   readonly #known = new Set<string>();
 
   constructor(

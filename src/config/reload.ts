@@ -23,8 +23,8 @@ export interface Reload {
 }
 
 /**
- * Returns the configuration of the running server, with the log level, the history and the `liveLimits` of `file`. `file`
- * is the configuration that was just read. Also lists all settings that differ between the two.
+ * Merges a reloaded configuration (`file`) into the `running` one. Only `logLevel`, `history` and the `liveLimits` take
+ * effect at once. The result also lists what changed, and which changes need a restart.
  */
 export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload {
   const changed: string[] = [];
@@ -57,10 +57,7 @@ function isLive(key: keyof Limits): boolean {
   return (liveLimits as readonly string[]).includes(key);
 }
 
-/**
- * Whether `bytes` is enough for the limit `key`. Only `uncommittedBytes` can be too small: the largest put that the
- * running server accepts must fit into it. The last argument has the limits of the running server.
- */
+/** Returns false if `key` is `uncommittedBytes` and its new value `bytes` is too small for the largest allowed put. */
 function holdsPut(key: keyof Limits, bytes: number, { keyBytes, valueBytes }: Limits): boolean {
   return key !== "uncommittedBytes" || bytes >= keyBytes + valueBytes + putOverheadBytes;
 }
@@ -69,5 +66,5 @@ function textOf(key: keyof Limits, value: number): string {
   return key.endsWith("Bytes") ? formatSize(value) : String(value);
 }
 
-/** A request, a log entry or a reply is at most this many bytes longer than the key and the value in it. */
+/** The space, in bytes, to allow for a put's headers in a request, log entry or reply, beyond its key and value. */
 export const putOverheadBytes = 4096;

@@ -19,8 +19,8 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // The value of a flag or variable is always text, so digits are accepted there. `line` is then the name of the flag
-    // or variable, not a number.
+    // Flags and environment variables are always strings, so convert their digits to a number. They are recognized by
+    // `line`, which holds their name instead of a line number.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)
@@ -58,7 +58,7 @@ export function readWord<T extends string>(
   );
 }
 
-/** Reads the id of a cluster, with or without quotes. An absent id is not a problem. */
+/** Reads the id of a cluster, with or without quotes. The setting is optional: returns undefined if absent. */
 export function readClusterId(from: Mapping, key: string): string | undefined {
   const located = from.get(key);
   if (located === undefined) return undefined;
@@ -99,7 +99,7 @@ export function readHost(from: Mapping, key: string): string | undefined {
   );
 }
 
-/** Reads an address to listen on, with a port. An absent address is not a problem. */
+/** Reads an address to listen on, with a port. The setting is optional: returns undefined if absent. */
 export function readListen(from: Mapping, key: string): Address | undefined {
   if (from.get(key) === undefined) return undefined;
   return read(from, key, 'HOST:PORT, such as 0.0.0.0:5001 or "[::]:5001"', undefined, ({ scalar }) =>
@@ -107,7 +107,7 @@ export function readListen(from: Mapping, key: string): Address | undefined {
   );
 }
 
-/** Reads the name of a server, and returns it in lower case. An absent name is not a problem. */
+/** Reads the name of a server, and returns it in lower case. The setting is optional: returns undefined if absent. */
 export function readName(from: Mapping, key: string): string | undefined {
   if (from.get(key) === undefined) return undefined;
   const wanted =

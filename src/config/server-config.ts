@@ -57,7 +57,7 @@ export function parseServerConfig(
   return { config: { ...config, ...listens, ...held }, warnings: [...ignored, ...warningsOf(config, file)] };
 }
 
-/** The top-level keys in the file of a server. */
+/** The top-level keys of a server's configuration file. */
 export const serverKeys = [
   "me",
   "servers",
@@ -89,13 +89,11 @@ function readPeerListen(file: Mapping, own: ListedServer | undefined): Address |
 }
 
 /**
- * Checks the KVRAFT_ variables, and returns warnings.
+ * Checks the KVRAFT_* environment variables. Adds errors to `problems`, and returns warnings.
  *
- * - A value that is not valid UTF-8 is a problem.
- * - An unknown name that is similar to a setting is a problem. Otherwise the server would run without the setting that
- *   somebody wanted.
- * - All other unknown names give one warning. Systems such as Kubernetes set variables of their own: KVRAFT_PORT for a
- *   service with the name kvraft.
+ * - A value that is not valid UTF-8 is an error.
+ * - An unknown name that resembles a setting is an error, because it is probably a typo.
+ * - Other unknown names only cause a warning: Kubernetes, for example, sets KVRAFT_PORT for a service named kvraft.
  */
 function unknownVariables(given: GivenSettings, problems: Problems): string[] {
   for (const name of given.garbled) problems.addText(name, "found no UTF-8 text; wanted text");
@@ -246,7 +244,7 @@ function isComplete<T>(
   return Object.values(parts).every((part) => part !== undefined);
 }
 
-/** Returns `parts`, typed as a configuration without undefined values. Call this only when no problem was recorded. */
+/** Asserts that no value in `parts` is undefined, and narrows its type. Call only after validation has passed. */
 function complete<T>(parts: { [Key in keyof T]: T[Key] | undefined }): T {
   assert(isComplete<T>(parts), "a configuration without problems lacks nothing");
   return parts;

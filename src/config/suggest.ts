@@ -13,10 +13,7 @@ export function suggest(word: string, candidates: Iterable<string>): string | un
   return best;
 }
 
-/**
- * Returns the word in the form that is compared: in lower case, and without `-` and `_`. So `data_dir` equals
- * `dataDir`.
- */
+/** Normalizes a word for comparison: lower case, without `-` and `_`. So `data_dir` equals `dataDir`. */
 function fold(word: string): string {
   return word.toLowerCase().replaceAll(/[-_]/g, "").slice(0, 64);
 }

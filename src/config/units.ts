@@ -32,18 +32,12 @@ export function parseSize(text: string): number | undefined {
   return parseQuantity(text, bytesByUnit, "B");
 }
 
-/**
- * Returns a whole number with the largest possible unit, such as `5s` or `1500ms`. `parseDuration` reads it as the same
- * duration.
- */
+/** Formats a duration in the largest unit that divides it exactly: `5s`, `1500ms`. The inverse of `parseDuration`. */
 export function formatDuration(ms: number): string {
   return formatQuantity(ms, msByUnit);
 }
 
-/**
- * Returns a whole number with the largest possible unit, such as `8MiB` or `1000B`. `parseSize` reads it as the same
- * size.
- */
+/** Formats a size in the largest unit that divides it exactly: `8MiB`, `1000B`. The inverse of `parseSize`. */
 export function formatSize(bytes: number): string {
   return formatQuantity(bytes, bytesByUnit);
 }

@@ -19,8 +19,8 @@ import { suggest } from "./suggest.ts";
 export type Place = number | string;
 
 /**
- * The `line` of a mapping when there is no configuration file. Messages about a key then name its environment variable,
- * for example KVRAFT_DATADIR.
+ * Used in place of a line number when there is no configuration file. Errors about a key then name its environment
+ * variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
 
@@ -76,8 +76,8 @@ export interface Located {
   readonly key: string;
   readonly node: Node | null;
   /**
-   * The YAML text that contains `node`: the file, or the text of a variable such as KVRAFT_SERVERS. Only an item of a
-   * list has this field. Any other value is in the same text as its mapping.
+   * For a list item, the YAML document that it came from: the file, or a variable such as KVRAFT_SERVERS. Absent for other
+   * values, which use the document of their parent mapping.
    */
   readonly source?: Source;
 }
@@ -97,8 +97,8 @@ export function parseMapping(
     const source = { anchored: new Map(), lines, problems, merged: new Map(), given, place: noFile };
     return new Mapping(source, undefined, "", noFile);
   }
-  // `uniqueKeys: false` turns off the library's search for duplicate keys. `Mapping` finds them itself, because its
-  // message also names the line on which the key stands first.
+  // `uniqueKeys: false` turns off the library's search for duplicate keys. `Mapping` finds them itself, because its message
+  // also names the line of the key's first occurrence.
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
   for (const error of [...document.errors, ...document.warnings])
     problems.addText(lines.linePos(error.pos[0]).line, `not valid YAML: ${error.message}`);
@@ -119,7 +119,7 @@ export function parseMapping(
   return new Mapping(source, undefined, "", 1);
 }
 
-/** One mapping of the configuration. A key without a value counts as absent. */
+/** One YAML mapping of the configuration, with overrides from flags and variables. A null value is treated as absent. */
 export class Mapping {
   readonly problems: Problems;
   readonly path: string;
@@ -153,7 +153,7 @@ export class Mapping {
   }
 
   /**
-   * Returns the place that a message about the key should name:
+   * Returns the location to cite in an error about `key`:
    *
    * - the flag, the variable or the line of the file that sets the key
    * - for an absent key, the line of the mapping
@@ -263,8 +263,7 @@ export class Mapping {
   #merge(node: Node | null): void {
     const located = locate(this.#source, node, this.pathOf("<<"), lineOf(this.#source, node, this.line));
     const { merged } = this.#source;
-    // Each anchor is read only once. Each mapping in a file may merge the previous one twice. Without this rule, the
-    // work would double with each of them.
+    // Cache merged mappings. Otherwise a file in which each mapping merges the previous one twice takes exponential time.
     const mapping =
       merged.get(located.node) ?? this.asMapping(located, "a mapping, such as the alias of one");
     if (mapping === undefined) return;
@@ -283,13 +282,13 @@ interface Source {
   readonly anchored: ReadonlyMap<string, readonly Node[]>;
   readonly lines: LineCounter;
   readonly problems: Problems;
-  /** The mappings that were already read for a key `<<`, by their YAML nodes. */
+  /** A cache of the mappings that the YAML merge key `<<` has included, by their YAML node. */
   readonly merged: Map<Node | null, Mapping>;
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * Undefined for a file, where each value has its own line number. Otherwise the place of all values in this text: the
-   * name of the flag or variable, or `noFile`.
+   * The location that errors cite for this document's values: the name of its flag or variable, or `noFile`. Undefined for
+   * a file, whose errors cite line numbers.
    */
   readonly place: Place | undefined;
   /**
@@ -321,9 +320,8 @@ function locate(source: Source, node: Node | null, key: string, lineOfKey: Place
 }
 
 /**
- * Returns the node that the alias (`*name`) stands for. Returns the alias itself when there is no earlier anchor with
- * this name, or when the alias is inside its own anchor. No setting accepts an alias as its value, so this becomes a
- * problem of the configuration.
+ * Returns the node that the alias (`*name`) stands for. Returns the alias itself when there is no earlier anchor with this
+ * name, or when the alias is inside its own anchor. Validation then reports the unresolved alias as an error.
  */
 function resolve(source: Source, alias: Alias): Node {
   const at = alias.range?.[0] ?? 0;
