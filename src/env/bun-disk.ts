@@ -40,8 +40,8 @@ export class BunDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    // Do not use `existsSync`. It also returns false when this user has no right to look, and a folder with data
-    // would then seem to be empty.
+    // Do not use `existsSync`. It also returns false when this user lacks permission, and a folder with data would then
+    // seem to be empty.
     return attempt("look at", path, () => {
       try {
         return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -159,8 +159,8 @@ class BunFile implements DiskFile {
   beginSync(done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#writesUnderWay++;
-    // The system reports a failed write once to each descriptor. With the descriptor of `sync`, this call could take the
-    // error away from a `sync` at the same time.
+    // The kernel reports a writeback error only once per descriptor. Use `#durable` here, so that this call cannot consume
+    // an error that a concurrent `sync()` on `#descriptor` must see.
     fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
       this.#writeEnded();
       done(error ? failure("sync", this.#path, error) : undefined);
@@ -193,9 +193,8 @@ class BunFile implements DiskFile {
   }
 
   /**
-   * Runs after each durable write or sync. If `close` was called meanwhile, this closes the descriptors. `close`
-   * cannot do it earlier: the system could reuse the descriptor's number for another file, and the write would go
-   * into that file.
+   * Called when an asynchronous write or sync finishes. After the last one, completes a pending `close`. Closing earlier
+   * could let the kernel reuse the descriptor's number, and the write would go to another file.
    */
   #writeEnded(): void {
     this.#writesUnderWay--;

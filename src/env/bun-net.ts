@@ -53,7 +53,7 @@ export class BunNet implements Net {
   }
 }
 
-/** A socket of node:net contains a socket of Bun. As soon as the connection is open, only Bun's socket is used. */
+/** Takes over the native Bun socket inside a connected node:net socket, and passes it to `opened` as a `BunSocket`. */
 function adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void {
   const raw = rawSocketOf(connection);
   raw.reload({ socket: events });
@@ -75,11 +75,11 @@ function rawSocketOf(
 /**
  * Returns the error code when this machine has no route to the host, else undefined.
  *
- * Bun reports ECONNREFUSED also when there is no route. So this check connects a UDP socket: this sends nothing, but
- * fails without a route.
+ * Bun reports ECONNREFUSED also when there is no route. So this check connects a UDP socket: this sends nothing, but fails
+ * without a route.
  *
- * For a silent host in the same network segment there is a route. The system gives up on such a host after three
- * seconds, and our attempts end earlier. `address` must not be a name, because Bun would look up a name on the event
+ * A dead host on the local network passes this check. That is harmless: the kernel takes three seconds to fail such a
+ * connection, and kvraft times out earlier. `address` must not be a name, because Bun would look up a name on the event
  * loop.
  */
 async function noRouteTo(address: string, port: number): Promise<string | undefined> {

@@ -3,7 +3,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { whyClosed } from "./error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
-/** The handlers for Bun. Each passes its event to the BunSocket of the connection. */
+/** The callbacks for Bun's native sockets. Each passes its event to the BunSocket of the connection. */
 export const events: RawHandler<BunSocket> = {
   binaryType: "uint8array",
   data: (raw, bytes) => raw.data?.onData(bytes),
@@ -20,8 +20,8 @@ export class BunSocket implements Socket {
   /** Whether `terminate` was called. After that the handler gets only `closed`. */
   #isTerminated = false;
   /**
-   * True during a call to Bun's socket. If Bun closes the connection during the call, the handler gets `closed` only in
-   * a later turn of the event loop.
+   * True while a method of `#raw` is running. If Bun closes the connection during that call, the handler's `closed` is
+   * deferred to a later turn of the event loop, to avoid reentrancy.
    */
   #isInside = false;
   /** Whether a write has failed because the connection is broken. */
@@ -91,8 +91,7 @@ export class BunSocket implements Socket {
   }
 
   onClose(error: Error | undefined): void {
-    // Bun may call this during a call to its socket, or before `opened` has set the handler. Then wait for the next
-    // turn of the event loop.
+    // Defer the `closed` callback if Bun fires this event from inside a call to `#raw`, or before the handler is set.
     if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
     else this.#closed(error);
   }

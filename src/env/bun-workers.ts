@@ -1,8 +1,8 @@
 /**
  * Workers are threads of this process. Each thread runs the same program file and calls `serveWorker`.
  *
- * Messages go through ports. Counters in shared memory tell how many messages were sent. So a thread can wait for a
- * message without its event loop. Another counter shows whether the worker makes progress.
+ * Messages go through MessagePorts, and are also counted in shared memory, so that a thread can block on `Atomics.wait`
+ * until one arrives. Another counter shows whether the worker makes progress.
  */
 import { setPriority } from "node:os";
 import {
@@ -27,7 +27,8 @@ interface WorkerStart {
 
 const workerKind = "kvraft worker";
 /**
- * Positions in the shared counters. A worker does its work in slices of a few milliseconds.
+ * Indexes into the Int32Array that a worker shares with the main thread. A worker does its work in slices of a few
+ * milliseconds.
  *
  * - `toWorkerPlace`: the number of messages to the worker
  * - `fromWorkerPlace`: the number of messages from the worker
@@ -39,16 +40,16 @@ const fromWorkerPlace = 1;
 const endedPlace = 2;
 const slicesPlace = 3;
 const placeCount = 4;
-/** The default time (ms) that `end` waits for a worker. It is longer than a slice of work and a sync on a slow disk. */
+/** How long (ms) `end` waits by default for a worker to exit. Meant to cover its current work and a slow disk sync. */
 const endMsMax = 10_000;
 /** The `nice` value of a worker. It gives the worker a lower priority than the event loop. */
 const workerNice = 5;
-/** The longest pause (ms) between two slices of work that is not urgent ("gentle"). */
+/** A worker sleeps between two steps of non-urgent work, to leave CPU time for clients. This caps the sleep, in ms. */
 const restMsMax = 50;
 
-/** The pause (ms) before `wait` looks again for a message that was sent but not counted yet. */
+/** The polling interval (ms) of `wait` while a worker has posted a message but not yet incremented the shared counter. */
 const countedMs = 0.1;
-/** The worker collects garbage after this time of work (ms). One collection takes a few ms. */
+/** A worker forces a garbage collection each time it has worked for this many ms. One collection takes a few ms. */
 const collectEveryMs = 50;
 
 const endMessage = "end";
@@ -119,15 +120,15 @@ class BunWorkerThread implements WorkerThread {
     while (!this.#receiveAll()) {
       const restMs = untilMs - performance.now();
       if (restMs <= 0) return;
-      // The worker sends a message first and counts it a moment later. In between, `Atomics.wait` on the counter would
-      // return at once, and this loop would keep the processor busy. So sleep for a short time.
+      // The worker posts a message first, and increments the shared counter a moment later. In between, `Atomics.wait` on
+      // the counter would return at once, and this loop would keep the processor busy. So sleep for a short time.
       const isBeingCounted = Atomics.load(this.#counters, fromWorkerPlace) !== this.#received;
       if (isBeingCounted) Atomics.wait(this.#counters, endedPlace, 0, countedMs);
       else Atomics.wait(this.#counters, fromWorkerPlace, this.#received, restMs);
     }
   }
 
-  /** Receives all waiting messages. Returns whether there was one. */
+  /** Passes all queued messages from the worker to the `receive` callback. Returns false if there were none. */
   #receiveAll(): boolean {
     const before = this.#received;
     for (
@@ -168,10 +169,7 @@ function startWorker(program: string, start: WorkerStart): Worker {
   }
 }
 
-/**
- * Makes the program's WorkerService with `make`, and runs it in this thread. The thread must be a worker that
- * BunWorkers has started.
- */
+/** The entry point of a thread that `BunWorkers` has started: creates the service with `make` and runs it. */
 export function serveWorker(make: MakeWorkerService): void {
   const { port, counters } = workerStart();
   lowerPriority();
@@ -227,9 +225,8 @@ class Server {
   }
 
   /**
-   * Does one slice of work, and then receives the messages that arrived meanwhile. If the work is not urgent
-   * ("gentle"), the thread first pauses for as long as the slice took, but at most `restMsMax`. A new message ends
-   * the pause.
+   * Calls the service's `work` once, and then handles the messages that arrived meanwhile. After non-urgent ("gentle") work
+   * it first sleeps for as long as the work took, up to `restMsMax`, or until a message arrives.
    */
   #slice(): WorkerPace {
     const beganMs = performance.now();

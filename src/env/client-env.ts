@@ -4,7 +4,7 @@ import type { Clock } from "./clock.ts";
 import type { Dialer } from "./net.ts";
 import { NodeNet } from "./node-net.ts";
 
-/** Returns the real clock and the real network of a client, on Bun or on Node.js. Both runtimes have the same timers. */
+/** Returns the real clock and the real network of a client, on Bun or on Node.js. `BunClock` works on both. */
 export function realClientEnv(): { readonly clock: Clock; readonly net: Dialer } {
   const clock = new BunClock();
   return { clock, net: "Bun" in globalThis ? new BunNet() : new NodeNet(clock) };

@@ -17,6 +17,6 @@ export interface Clock {
   wallMs(): number;
   /** Calls `run` once, after at least `ms` milliseconds. */
   after(ms: number, run: () => void): Timer;
-  /** Calls `run` once and soon. The handlers of all input that has already arrived run before it. */
+  /** Like `setImmediate`: calls `run` once, after the handlers for all I/O that has already arrived. */
   soon(run: () => void): void;
 }

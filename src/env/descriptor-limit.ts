@@ -9,7 +9,7 @@ export function descriptorLimit(): number | undefined {
     const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
     if (soft !== undefined) return Number(soft);
   } catch {
-    // This is not Linux, so ask a shell. A shell has the same limits as the process that starts it.
+    // Without /proc, fall back to `ulimit` in a child shell, which inherits the limits of this process.
   }
   try {
     const { stdout } = Bun.spawnSync(["/bin/sh", "-c", "ulimit -n"]);

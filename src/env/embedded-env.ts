@@ -7,13 +7,13 @@ import { BunWorkers } from "./bun-workers.ts";
 import type { Env } from "./env.ts";
 import { SqliteTables } from "./sqlite-tables.ts";
 
-/** The part of the outside world that a store needs when it is embedded in another program. */
+/** The system services that the store needs when it is embedded as a library in another program. */
 export interface EmbeddedEnv extends Pick<Env, "clock" | "disk" | "tables" | "workers" | "random32"> {
   /** Returns a path that names the same file even after the program has changed its current folder. */
   absolute(path: string): string;
 }
 
-/** All stores without a limit of their own share one limit of open files, because they share the process. */
+/** The table cache shared by all embedded stores that set no `openFilesMax`, because descriptors are limited per process. */
 let sharedTables: SqliteTables | undefined;
 
 /**
@@ -23,7 +23,7 @@ let sharedTables: SqliteTables | undefined;
 export function embeddedEnv(workerProgram: URL, openFilesMax?: number): EmbeddedEnv {
   const disk = new BunDisk();
   const program = fileURLToPath(workerProgram);
-  // Without this check, the store would fail only at its first flush, possibly days later.
+  // Check now that the worker's script exists. Otherwise the store would fail at its first flush, possibly days later.
   if (!disk.exists(program))
     throw new KvraftError(
       "NOT_FOUND",

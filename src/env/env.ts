@@ -14,9 +14,9 @@ export interface Env {
   readonly net: Net;
   readonly tables: Tables;
   readonly workers: Workers;
-  /** Asks the garbage collector to free unused memory. Without this call, it would free unused buffers too late. */
+  /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
-  /** Asks the garbage collector to free unused memory. The collector alone notices unused buffers too late. */
+  /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
   /** Returns 32 random bits. They seed the node's random numbers and its ids. */
   random32(): number;

@@ -70,8 +70,8 @@ function beginExclusive(path: string): Database | undefined {
 /**
  * Returns whether the lock works: a second connection to the file must be refused.
  *
- * Only SQLite may open the file here. When a process closes any descriptor of a file, the operating system drops all
- * locks of the process on this file. SQLite keeps its descriptors open until the lock is released.
+ * The test must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
+ * system drops all locks of the process on this file. SQLite keeps its descriptors open until the lock is released.
  */
 function excludesOthers(path: string): boolean {
   const probe = new Database(path, { readonly: true });

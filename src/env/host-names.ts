@@ -1,14 +1,11 @@
 import type { Clock, Timer } from "./clock.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";
 
-/**
- * The largest number of lookups at the same time. Any further lookup fails at once. A lookup holds a few KiB and a
- * socket.
- */
+/** The maximum number of concurrent DNS lookups. Any further lookup fails at once. A lookup holds a few KiB and a socket. */
 export const lookupsMax = 32;
-/** The addresses of a name are used for this time (ms) before the name is looked up again. */
+/** How long (ms) the resolved addresses of a host name are cached before it is looked up again. */
 export const freshMs = 5_000;
-/** If a new lookup of a name takes longer than this (ms), the addresses from an earlier lookup are used. */
+/** If refreshing a cached host name takes longer than this (ms), the caller gets the stale cached addresses. */
 export const staleAfterMs = 100;
 
 /**
@@ -24,17 +21,14 @@ export type LookupOutcome =
 type LookupDone = (outcome: LookupOutcome) => void;
 
 interface Name {
-  /** The last answer, or an empty array when there is no answer yet. */
+  /** The cached IP addresses of this host name. Empty if none are known. */
   addresses: readonly string[];
   answeredAtMs: number;
   lookup: Lookup | undefined;
   readonly waiting: Set<LookupDone>;
 }
 
-/**
- * Looks up the addresses of host names and remembers them. There is at most one lookup for each name at a time. While
- * a lookup hangs, an older answer is used.
- */
+/** A DNS cache. Concurrent requests for a name share one lookup. While a refresh is slow, it serves stale addresses. */
 export class HostNames {
   readonly #clock: Clock;
   readonly #start: (host: string) => Lookup;

@@ -1,14 +1,11 @@
 import type { Bytes } from "../lib/bytes.ts";
 
-/**
- * After this time (ms) without data, the system checks whether the other machine still answers. So it notices a machine
- * that has lost power and could not close its connections.
- */
+/** The idle time (ms) before TCP keepalive probes start. They detect a machine that died without closing its connections. */
 export const keepAliveMs = 15_000;
 
-/** The events of a socket for its owner. Calls never nest: no event arrives during a call to the socket. */
+/** The callbacks for a socket's events. None is called from inside a call to one of the socket's methods. */
 export interface SocketHandler {
-  /** Bytes have arrived. The handler may keep them. */
+  /** Called with received bytes. The buffer is not reused, so the handler may keep it without copying. */
   data(bytes: Bytes): void;
   /** The socket accepts bytes again, after a `write` that did not take all bytes. */
   drain(): void;
@@ -27,11 +24,11 @@ export interface Socket {
    * when the socket is closed. The socket keeps no reference to `bytes`.
    */
   write(bytes: Bytes, from?: number, to?: number): number;
-  /** Ends the stream of this side after all written bytes. The other side may continue to send. */
+  /** Half-closes the connection: sends FIN after all written bytes. The other side may continue to send. */
   shutdown(): void;
   /**
    * Stops reading until `resume`. Soon the buffers are full, and the other side cannot send any more. Bytes that were
-   * already read may still arrive, but `ended` waits until `resume`.
+   * already read may still arrive, but the handler's `ended` callback is delayed until `resume`.
    */
   pause?(): void;
   resume?(): void;
@@ -61,7 +58,7 @@ export interface Net extends Dialer {
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
 }
 
-/** The part of the network that a client needs. */
+/** Opens outgoing connections. Unlike `Net`, it cannot listen, which clients do not need. */
 export interface Dialer {
   /**
    * Connects to an address. Later calls `opened` or `failed` once, but nothing after `cancel`. Only the time limit of

@@ -24,12 +24,12 @@ export class NodeNet implements Dialer {
 }
 
 /**
- * The running lookups of this process, by name. Such a lookup cannot be cancelled, and occupies a thread of the program.
- * So a new dial uses the lookup of an earlier dial that was given up.
+ * The pending DNS lookups, by host name. `dns.lookup` cannot be cancelled and occupies a pool thread, so a new connection
+ * attempt joins a pending lookup instead of starting another.
  */
 const running = new Map<string, Lookup["addresses"]>();
 
-/** Asks the operating system. So a name means the same to the client as to the other parts of the program. */
+/** Resolves `host` with the system resolver, so that the client finds the same addresses as the application around it. */
 function askSystem(host: string): Lookup {
   const addresses =
     running.get(host) ??

@@ -5,8 +5,8 @@ import { whyClosed } from "./error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
 /**
- * The largest number of bytes that wait inside Node.js for the operating system. Node.js would take any amount, and the
- * owner of the socket could not see that the other side has stopped reading.
+ * The maximum bytes in a socket's Node.js write buffer; `write` accepts no more. Node.js itself buffers without limit, so
+ * the caller would get no backpressure from a slow reader.
  */
 const waitingBytesMax = 256 * 1024;
 
@@ -32,7 +32,7 @@ export class NodeSocket implements Socket {
     this.#handler = handler;
     let failure: Error | undefined;
     raw.on("data", (chunk: Buffer) => {
-      // The handler gets a plain Uint8Array, as on Bun. `slice` of a Buffer would not copy.
+      // Pass a plain Uint8Array, as on Bun. Handlers may expect `slice` to copy, which it does not on a Buffer.
       if (!raw.destroyed) handler.data(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     });
     raw.on("end", () => {
@@ -48,7 +48,7 @@ export class NodeSocket implements Socket {
     if (!this.#raw.writable) return -1;
     const count = Math.min(to - from, waitingBytesMax - this.#raw.writableLength);
     if (count < to - from) this.#owesDrain = true;
-    // Node.js keeps a reference until it has sent the bytes, and the caller uses its memory again. So Node.js gets a copy.
+    // Copy the bytes: Node.js holds on to them until they are sent, but the caller may reuse its buffer at once.
     if (count > 0) this.#raw.write(Buffer.from(bytes.subarray(from, from + count)), this.#written);
     return count;
   }
@@ -58,7 +58,7 @@ export class NodeSocket implements Socket {
   }
 
   terminate(): void {
-    // A reset drops the bytes that the system has not sent yet. Node.js cannot reset a connection after `shutdown`.
+    // Prefer a TCP reset, which discards unsent bytes. After `shutdown`, Node.js cannot reset, so just destroy the socket.
     if (this.#raw.writable) this.#raw.resetAndDestroy();
     else this.#raw.destroy();
   }

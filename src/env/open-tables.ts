@@ -1,6 +1,6 @@
 /** A table, which is one file of the store. The file may be closed at any time, and the next read opens it again. */
 export interface Closable {
-  /** The number of the last use of this table. `OpenTables` counts the uses of all tables: 1, 2, 3 and so on. */
+  /** When this table was last used, as a sequence number. `OpenTables` closes the table with the lowest one first. */
   lastUse: number;
   closeFile(): void;
 }
@@ -64,9 +64,7 @@ export class OpenTables {
 
 /** The largest number of table files that one thread keeps open. LevelDB has the same default. */
 const openTablesMax = 1000;
-/**
- * This number of file descriptors is reserved for connections and other files. The tables get a share of the others.
- */
+/** File descriptors set aside for connections and other files before the share for table files is computed. */
 const otherDescriptors = 152;
 const openTablesMin = 8;
 

@@ -2,7 +2,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 
-/** The content of a changed file: the first `length` bytes of `bytes`. The other bytes are room for more. */
+/** The content of a changed file: the first `length` bytes of `bytes`. The rest is spare capacity. */
 interface Content {
   bytes: Bytes;
   length: number;

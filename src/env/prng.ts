@@ -45,8 +45,8 @@ export class Prng {
   }
 
   /**
-   * Returns a new generator, for another component. Each component has its own generator. So when one component draws
-   * more numbers, the others still get the same numbers as before.
+   * Returns a new generator seeded from this one. Give one to each component, so that extra draws in one component do not
+   * change the numbers that the others get.
    */
   fork(): Prng {
     return new Prng(this.u32() + (this.u32() & 0x1f_ffff) * 0x1_0000_0000);

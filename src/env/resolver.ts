@@ -1,13 +1,10 @@
 import { Resolver as DnsResolver } from "node:dns";
 import { readFileSync } from "node:fs";
 
-/** The time (ms) to wait for an answer, and the number of attempts. After the last attempt the lookup fails. */
+/** The timeout (ms) of one DNS query, and how often it is tried before the lookup fails. */
 const answerMsMax = 1500;
 const attemptsMax = 2;
-/**
- * When addresses of one kind (IPv4 or IPv6) have arrived, the lookup waits for the other kind only for this time
- * (ms).
- */
+/** Once a DNS lookup has IPv4 or IPv6 addresses, it waits at most this long (ms) for the other family. */
 const otherKindMs = 50;
 
 /** A lookup in progress. `addresses` rejects with an error that has a `code`, such as ENOTFOUND. */
@@ -17,12 +14,12 @@ export interface Lookup {
 }
 
 /**
- * Looks up the addresses of a name: first in /etc/hosts, then with the resolvers of /etc/resolv.conf. Both files
- * are read each time.
+ * Looks up the addresses of a name: first in /etc/hosts, then with the resolvers of /etc/resolv.conf. Both files are read
+ * each time.
  *
- * No thread waits for the answer. The lookup of the operating system (getaddrinfo) would occupy a thread of the
- * pool that also writes files. The pool has one thread for each processor, so a few hanging lookups could stop
- * every sync. The disadvantage: other sources in nsswitch.conf, such as mDNS, are not used.
+ * It avoids getaddrinfo, which would occupy a thread of the pool that also writes files. The pool has one thread for each
+ * processor, so a few hanging lookups could stop every sync. The disadvantage: other sources in nsswitch.conf, such as
+ * mDNS, are not used.
  */
 export function lookUpAddresses(host: string): Lookup {
   const resolver = new DnsResolver({ timeout: answerMsMax, tries: attemptsMax });

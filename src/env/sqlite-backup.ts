@@ -8,7 +8,7 @@ import type { Bytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
 import { codeOf } from "./error-code.ts";
 
-/** A row of the table `kv`, with its row in the table `lifetimes` if it has one. */
+/** One user key in a backup: its row in the SQL table `kv`, plus `lease` and `expires` from the table `lifetimes`. */
 export interface BackupRow {
   readonly key: Bytes;
   readonly value: Bytes;
@@ -19,16 +19,16 @@ export interface BackupRow {
   readonly expires?: number | undefined;
 }
 
-/** A row of the table `state`: a row of the store that is not a client's key. */
+/** An internal record of the store, as opposed to a user's key. A backup keeps these in the SQL table `state`. */
 export interface OtherRow {
   readonly storeKey: Bytes;
   readonly value: Bytes;
 }
 
-/** A row as it is read. The values may have any type, because a damaged page may contain anything. */
+/** A row read from a backup but not validated yet. A damaged file may hold any type in any column. */
 type Unchecked<Row> = { readonly [Column in keyof Row]: unknown };
 
-/** The rows of the table `backup`. */
+/** A backup's metadata: the names and values in its SQL table `backup`. */
 export type BackupFields = ReadonlyMap<string, string | number>;
 
 const schema = [
@@ -36,7 +36,7 @@ const schema = [
     "count INTEGER NOT NULL) WITHOUT ROWID",
   "CREATE TABLE backup (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
 ];
-/** Only a backup that needs them has these tables. So older builds can read all other backups. */
+/** Optional SQL tables. They are created only when needed, so that older kvraft versions can read the other backups. */
 const laterSchema = [
   "CREATE TABLE lifetimes (key BLOB PRIMARY KEY, lease TEXT, expires INTEGER) WITHOUT ROWID",
   "CREATE TABLE state (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
@@ -55,15 +55,12 @@ const cacheKib = 2048;
  */
 const lockPatience = "PRAGMA busy_timeout=100";
 /**
- * Processes that start a backup with the same name at the same moment can disturb each other. Then each of them tries
- * again after a random pause (ms), so that one of them succeeds.
+ * How often to try to create and lock a backup's `.part` file when other processes race for the same name. Each retry
+ * follows a random pause of up to `pauseMsMax` ms, so that one process wins.
  */
 const attemptsMax = 10;
 const pauseMsMax = 20;
-/**
- * The file is synced each time this number of bytes was written. So a server on the same disk only waits for small
- * syncs.
- */
+/** A backup is synced after every this many bytes, so that one huge sync cannot stall a server on the same disk. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 /**
@@ -81,15 +78,15 @@ export class SqliteBackupWriter {
    * report an earlier failed write.
    */
   #descriptor: number | undefined;
-  /** Whether this process has locked FILE.part. Until `#close` releases the lock, no other process removes the file. */
+  /** Whether this process has locked the backup's `.part` file. The lock keeps other backups from deleting it. */
   #isLocked = false;
   #unsyncedBytes = 0;
 
   /**
-   * Starts the file FILE.part. A FILE.part that an interrupted backup left is replaced.
+   * Creates the temporary file FILE.part, where FILE is `path`. Replaces one left by an interrupted backup.
    *
-   * Throws EXISTS when FILE exists, or when FILE.part exists and is not an unfinished backup. Throws LOCKED when
-   * another process writes FILE.part.
+   * Throws EXISTS when FILE exists, or when FILE.part exists and is not an unfinished backup. Throws LOCKED when another
+   * process writes FILE.part.
    */
   constructor(path: string) {
     this.#path = path;
@@ -122,7 +119,7 @@ export class SqliteBackupWriter {
     });
   }
 
-  /** Returns the statements for the tables of `laterSchema`. The first call creates the tables. */
+  /** Returns the INSERT statements for the optional tables `lifetimes` and `state`. The first call creates both tables. */
   #later() {
     if (this.#laterInserts !== undefined) return this.#laterInserts;
     const database = this.#database!;
@@ -164,8 +161,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Returns false when another process has created, locked or removed FILE.part at the same moment. Then try again: the
-   * other process may only have removed the rest of an interrupted backup.
+   * Creates and locks the backup's `.part` file. Returns false after losing a race with another process. The caller should
+   * then retry, because that process may only have been cleaning up an interrupted backup.
    */
   #tryToBegin(): boolean {
     checkNewFile(this.#path);
@@ -206,16 +203,16 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Whether FILE.part is still the file that this object has created. Another process that starts at the same moment
-   * may remove the file before it is locked, because it looks like the rest of an interrupted backup.
+   * Whether the file at `#partPath` is still the file that this object has created. Another process that starts at the same
+   * moment may remove the file before it is locked, because it looks like a leftover of an interrupted backup.
    */
   get #isPartHere(): boolean {
     return isAt(this.#partPath, this.#descriptor!);
   }
 
   /**
-   * Gives the file its final name with a link. If another process has made a file with this name meanwhile, the link
-   * fails. A rename would replace that file.
+   * Moves the finished backup to its final name. Uses a hard link where supported, because a rename would overwrite a file
+   * that another process has created meanwhile.
    */
   #giveName(): void {
     if (!this.#isPartHere) throw isGone(this.#partPath);
@@ -314,7 +311,7 @@ export class SqliteBackupReader {
     );
   }
 
-  /** Returns all rows of the table `backup`, with values of any type. */
+  /** Returns the backup's metadata: the names and values in its SQL table `backup`, not yet validated. */
   fields(): Map<string, unknown> {
     return this.#attempt(() => {
       const statement = this.#database.prepare<{ name: unknown; value: unknown }, []>(
@@ -374,16 +371,15 @@ function statusOf(path: string): fs.Stats | undefined {
   }
 }
 
-/**
- * Throws EXISTS when there is a file with the name of a journal of FILE.part. SQLite would use this file as its
- * journal and then remove it.
- */
+/** Throws EXISTS if `<partPath>-journal` or `-wal` exists. SQLite would take that file for its own and delete it. */
 function checkNoJournal(partPath: string): void {
   for (const path of [`${partPath}-journal`, `${partPath}-wal`])
     if (statusOf(path) !== undefined) throw isNoPart(path);
 }
 
-/** Creates FILE.part and returns its descriptor, or undefined when another process has just created the file. */
+/**
+ * Creates a backup's `.part` file and returns its descriptor, or undefined when another process has just created the file.
+ */
 function makePart(path: string): number | undefined {
   try {
     return fs.openSync(path, "wx+");
@@ -394,12 +390,12 @@ function makePart(path: string): number | undefined {
 }
 
 /**
- * Removes a FILE.part that an interrupted backup left. Throws EXISTS when the file is not an unfinished backup, and
- * LOCKED when another process writes it.
+ * Removes a FILE.part that an interrupted backup left. Throws EXISTS when the file is not an unfinished backup, and LOCKED
+ * when another process writes it.
  *
- * Only the process that has locked the file removes it. Otherwise two processes could both find the file unlocked, and
- * the slower one would remove the new FILE.part of the faster one. SQLite cannot lock a file whose content is not a
- * database. Such a file is emptied. It stays, and the next attempt removes it.
+ * Only the process that has locked the file removes it. Otherwise two processes could both find the file unlocked, and the
+ * slower one would remove the new FILE.part of the faster one. SQLite cannot lock a file whose content is not a database.
+ * Such a file is only truncated, so that the next attempt can lock and remove it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -412,7 +408,7 @@ function removeLeftPart(path: string, status: fs.Stats): void {
     const lock = tryToLock(database);
     if (lock === "taken") throw inUse(path);
     if (lock === "damaged") fs.ftruncateSync(descriptor);
-    // Another process may have replaced the file with its own one. That file must stay.
+    // Delete `path` only if it is still the locked file. Another process may have created a new one there.
     else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
     // If another process has removed the file meanwhile, ignore the errors of SQLite and of the disk. Throw all others.

@@ -1,7 +1,7 @@
 /**
  * Reads the blocks of a table file without SQLite. The file is an SQLite database, and SQLite's tools can read it. It never
- * changes, and has one table, whose rows were inserted in order. So this file needs only a small part of SQLite's format
- * (https://sqlite.org/fileformat.html). A read is one system call, without a statement.
+ * changes, and has one table, whose rows were inserted in order. So this reader needs only a small part of SQLite's format
+ * (https://sqlite.org/fileformat.html). A read is one system call, without any SQL.
  *
  *     file     = page[4096]                 the first page has number 1
  *     page 1   = header[100], the row of sqlite_schema that describes the table
@@ -11,8 +11,8 @@
  *     cell     = payload length varint, row varint, payload, [page u32 with the rest of the payload]
  *     payload  = header length varint, type varint of `number`, type varint of `bytes`, bytes
  *
- * Numbers are big endian, and begin with the highest bits. All functions throw DecodeError when the file is damaged. They do
- * not check the content of blocks, which have checksums of their own.
+ * Numbers are big endian, and begin with the highest bits. All functions throw DecodeError when the file is damaged. They
+ * do not check the content of blocks, which have checksums of their own.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { Bytes } from "../lib/bytes.ts";
@@ -28,23 +28,23 @@ const rootPage = 2;
 const innerPage = 5;
 const leafPage = 13;
 const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
-/** No table is so large that its tree needs more levels. */
+/** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as damage. */
 const levelsMax = 5;
-/** A payload with at most this many bytes is completely in its leaf. */
+/** The largest row payload, in bytes, that SQLite stores entirely in a leaf page, without overflow pages. */
 const wholePayloadMax = pageBytes - 35;
-/** Of a longer payload, at least this many bytes are in its leaf. The rest is on further pages. */
+/** When a row spills onto overflow pages, SQLite keeps at least this many of its bytes in the leaf page. */
 const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
-/** A further page has this many bytes of the payload, after the number of the next page. */
+/** The payload bytes in an SQLite overflow page. Its first 4 bytes hold the number of the next overflow page. */
 const furtherBytes = pageBytes - 4;
 
 export class SqliteBlocks {
   readonly #descriptor: number;
   readonly #pages: number;
-  /** For each leaf, in order: the number of its page, and (in `#lastBlocks`) the number of its last block. */
+  /** The page numbers of the B-tree's leaves, in order. `#lastBlocks[i]` is the number of the last block in leaf `i`. */
   readonly #leaves: Uint32Array;
   readonly #lastBlocks: Uint32Array;
 
-  /** See `Tables.salvage`. Looks at every page, because the header and the tree of the file may be damaged. */
+  /** Yields the blocks that are still readable in a damaged file. Scans every page instead of trusting the B-tree. */
   static *salvage(path: string): IterableIterator<FoundBlock> {
     const file = new SqliteBlocks(path, true);
     try {
@@ -57,7 +57,7 @@ export class SqliteBlocks {
     }
   }
 
-  /** Opens the file. Throws an error of the system when that fails. `isDamaged` leaves the header and the tree unread. */
+  /** Opens a table file, or throws. With `isDamaged`, which `salvage` sets, it reads neither the header nor the B-tree. */
   constructor(path: string, isDamaged = false) {
     this.#descriptor = openSync(path, "r");
     try {
@@ -98,10 +98,10 @@ export class SqliteBlocks {
     closeSync(this.#descriptor);
   }
 
-  /** Returns the index of the leaf that has the block. */
+  /** Returns the position in `#leaves` of the leaf page that holds block `number`. */
   #leafOf(number: number): number {
     const lastBlocks = this.#lastBlocks;
-    // Usually each leaf has one block.
+    // Fast path: usually each leaf holds one block, so block N is in leaf N.
     if (lastBlocks[number] === number) return number;
     let [from, to] = [0, lastBlocks.length];
     while (from < to) {
@@ -113,7 +113,7 @@ export class SqliteBlocks {
     return from;
   }
 
-  /** Returns a block. `page` is its leaf, and `first` is the number of the first block there. */
+  /** Extracts block `number` from the leaf page `page`, whose first block has the number `first`. */
   #block(page: Bytes, number: number, first: number): Bytes {
     const cell = number - first;
     if (page[0] !== leafPage || cell >= readU16(page, 3)) throw missing(number);
@@ -126,7 +126,7 @@ export class SqliteBlocks {
     const start = cell.at;
     const headerBytes = cell.varint();
     const [numberType, type] = [cell.varint(), cell.varint()];
-    // SQLite gives a byte string the type 12 + 2 * length.
+    // In an SQLite record, the serial type of a BLOB is 12 + 2 * its length.
     if (numberType !== 0 || type < 12 || type % 2 !== 0)
       throw new DecodeError(`block ${number} is of another type`);
     const length = (type - 12) / 2;
@@ -138,7 +138,7 @@ export class SqliteBlocks {
     return cell.page.subarray(cell.at, cell.at + length);
   }
 
-  /** Returns a block that has further pages. Its part in the leaf ends at `end`. */
+  /** Assembles a block of `length` bytes that spills onto overflow pages. Its first part is page[at, end). */
   #longBlock({ page, at }: CellReader, length: number, end: number): Bytes {
     if (length > this.#pages * pageBytes || end + 4 > pageBytes) throw new DecodeError("a block is too long");
     const block = new Uint8Array(length);
@@ -152,7 +152,7 @@ export class SqliteBlocks {
     return block;
   }
 
-  /** Checks that the file is complete, and that it has the table of blocks. Returns the number of its pages. */
+  /** Validates the file's size, SQLite header and schema. Returns the number of pages. */
   #checkFile(): number {
     const { size } = fstatSync(this.#descriptor);
     if (size < 2 * pageBytes || size % pageBytes !== 0) throw new DecodeError(`it has ${size} bytes`);
@@ -167,7 +167,7 @@ export class SqliteBlocks {
     return size / pageBytes;
   }
 
-  /** Returns the cells of all pages that look like a leaf, by the number of their block. */
+  /** Scans all pages that look like B-tree leaves. Returns the page and offset of each row, sorted by block number. */
   #findCells(): { number: number; page: number; at: number }[] {
     const cells = [];
     for (let page = rootPage; page <= this.#pages; page++) {
@@ -187,7 +187,7 @@ export class SqliteBlocks {
   #findLeaves(): Leaves {
     let level: Leaves = { leaves: [rootPage], lastBlocks: [noLastBlock] };
     for (let levels = 0; levels < levelsMax; levels++) {
-      // All leaves of a tree are at the same level.
+      // All leaves of a B-tree have the same depth, so it is enough to test the first page of this level.
       if (this.#read(level.leaves[0]!)[0] === leafPage) return level;
       const below: Leaves = { leaves: [], lastBlocks: [] };
       for (const [at, number] of level.leaves.entries()) {
@@ -231,10 +231,10 @@ interface Leaves {
   readonly lastBlocks: number[];
 }
 
-/** Stands for the last block of the file, because the tree does not contain its number. */
+/** A sentinel for the last block number of a rightmost page, because SQLite's B-tree stores no upper bound for it. */
 const noLastBlock = 0xffff_ffff;
 
-/** Reads the numbers of a cell. */
+/** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */
 class CellReader {
   readonly page: Bytes;
   at: number;
@@ -260,7 +260,7 @@ class CellReader {
   }
 }
 
-/** Returns how many bytes of a long payload are in its leaf. */
+/** For a row that spills onto overflow pages, returns how many of its bytes SQLite keeps in the leaf page. */
 function cutPayload(payloadBytes: number): number {
   const bytes = cutPayloadMin + ((payloadBytes - cutPayloadMin) % furtherBytes);
   return bytes <= wholePayloadMax ? bytes : cutPayloadMin;
@@ -274,7 +274,7 @@ function readU32(bytes: Bytes, at: number): number {
   return ((readU16(bytes, at) << 16) | readU16(bytes, at + 2)) >>> 0;
 }
 
-/** Returns the result of `read`; undefined if it meets damaged bytes or a bad sector. */
+/** Returns the result of `read`; undefined if it fails on damaged bytes or a bad sector. */
 function ifReadable<Result>(read: () => Result): Result | undefined {
   try {
     return read();

@@ -1,12 +1,12 @@
 /**
- * The key-value store keeps its sorted data in files, the tables. Here each table is an SQLite file that contains
- * numbered blocks. The blocks are written once, in order, and are only read afterwards.
+ * The key-value store keeps its sorted data in files, the tables. Here each table is an SQLite file that contains numbered
+ * blocks. The blocks are written once, in order, and are only read afterwards.
  *
  *     CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT
  *
- * A page has 4,096 bytes and holds one block of at most `pageBlockBytes`. The rest of a larger block is on further
- * pages, which it shares with no other block. A new file has no journal on disk, because an unfinished file is never
- * read. SQLite builds the files, and sqlite-blocks.ts reads them.
+ * A page has 4,096 bytes and holds one block of at most `pageBlockBytes`. The rest of a larger block is on overflow pages,
+ * which it shares with no other block. A new file has no journal on disk, because an unfinished file is never read. SQLite
+ * builds the files, and sqlite-blocks.ts reads them.
  */
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync } from "node:fs";
@@ -20,19 +20,16 @@ import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
 import { pageBytes, SqliteBlocks, schema } from "./sqlite-blocks.ts";
 import type { FoundBlock, MemoryFor, Table, TableBuilder, Tables } from "./tables.ts";
 
-/** The memory (KiB) for pages that SQLite has not written yet while it builds a file. */
+/** The size (KiB) of SQLite's page cache while it builds a table file. */
 const builderCacheKib = 512;
-/**
- * A new file is synced each time this number of bytes was written. So the Raft log on the same disk waits for small
- * syncs only, and never for the sync of a whole file.
- */
+/** A new table file is synced after every this many bytes, so that one huge sync cannot stall the Raft log's writes. */
 const syncEveryBytes = 4 * 1024 * 1024;
 /**
- * The thread asks for a garbage collection each time it has read this number of bytes. These bytes lie outside of
- * the JavaScript heap, so the collector alone would run too late.
+ * A thread requests a garbage collection after every this many bytes read from table files. The read buffers lie outside
+ * the JavaScript heap, so the collector would otherwise run too late.
  *
- * The thread does not wait for the collection, because this would make each `get()` of the store 2.5 us slower. The
- * collection ends between two turns of the event loop. So a long loop of reads in one turn frees no memory.
+ * The collection is asynchronous, because waiting for it would add 2.5 us to each `get()` of the store. It completes only
+ * between turns of the event loop, so a long synchronous loop of reads frees no memory.
  */
 const collectEveryBytes = 32 * 1024 * 1024;
 let uncollectedBytes = 0;
@@ -74,8 +71,8 @@ function withRoom<Made>(open: OpenTables, make: () => Made): Made {
 }
 
 /**
- * Returns whether a file could not be opened because the process may have no free file descriptor. SQLite has only
- * one error code for all reasons why it cannot open a file, so each such error counts.
+ * Returns whether `error` may mean that the process is out of file descriptors. This includes every SQLITE_CANTOPEN,
+ * because SQLite does not say why it could not open a file.
  */
 function isOutOfDescriptors(error: unknown): boolean {
   const cause = error instanceof Error ? error.cause : undefined;
@@ -151,8 +148,8 @@ class SqliteTableBuilder implements TableBuilder {
     this.#database = database;
     database.run(`PRAGMA page_size=${pageBytes}`);
     database.run(`PRAGMA cache_size=-${builderCacheKib}`);
-    // Keep the journal in memory, where it stays empty: nothing in the file is older than the transaction. Bun's SQLite
-    // ignores `journal_mode=OFF`. It would write a journal on disk, and a crash would leave it behind.
+    // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF` and writes a journal file, which a crash would
+    // leave behind. An in-memory journal costs nothing, because a new file has no old pages to save.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("PRAGMA synchronous=OFF");
     database.run("BEGIN EXCLUSIVE");
@@ -265,12 +262,11 @@ function failure(action: string, path: string, error: unknown): Error {
     );
   if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
     return new KvraftError("NO_SPACE", `${cannot}: the disk is full; free some space and start again`, cause);
-  // SQLite uses the same message for many problems of a file. The code says whether a write, a read or another call
-  // failed.
+  // Include SQLite's error code: its message alone does not say whether a read, a write or another call failed.
   if (error instanceof SQLiteError)
     return new KvraftError("IO_ERROR", `${cannot}: ${error.message} (${error.code ?? error.errno})`, cause);
   const code = (error as { code?: unknown } | undefined)?.code;
-  // A problem with the table's file causes an error with a system code. Pass on any other error unchanged.
+  // Wrap only system errors, which have a code such as EIO. Return all other errors unchanged.
   if (error instanceof KvraftError || typeof code !== "string") {
     assert(error instanceof Error, "what is thrown is an Error");
     return error;

@@ -6,7 +6,7 @@ import type { Bytes } from "../lib/bytes.ts";
  * CORRUPTION).
  */
 export interface Tables {
-  /** Starts a new file. An unfinished file at the same path is replaced. */
+  /** Starts to build a new table file. An unfinished file at the same path is replaced. */
   begin(path: string): TableBuilder;
   open(path: string): Table;
   /**
@@ -24,14 +24,17 @@ export interface FoundBlock {
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
 export const pageBlockBytes = 4056;
 
-/** Returns the size of the largest block that takes at most `fileBytes` of the file. Each further page costs 4 bytes. */
+/**
+ * Returns the largest block size that occupies at most `fileBytes` in a table file. Subtracts SQLite's overhead: 40 bytes
+ * for the first page, and 4 for each overflow page.
+ */
 export function blockBytesIn(fileBytes: number): number {
   return fileBytes - (4096 - pageBlockBytes) - 4 * (Math.ceil(fileBytes / 4096) - 1);
 }
 
 /**
- * Builds a file. The name of the file is durable only after `Disk.syncFolder`. After a call has thrown an exception,
- * only `abandon` may follow.
+ * Writes a new table file, block by block. The name of the file is durable only after `Disk.syncFolder`. After a call has
+ * thrown an exception, only `abandon` may follow.
  */
 export interface TableBuilder {
   /** Adds the next block. The first block has the number 0. The caller may change the bytes after the call. */
@@ -45,10 +48,10 @@ export interface TableBuilder {
   abandon(): void;
 }
 
-/** Returns memory of this length, in bytes. */
+/** An allocator for read buffers: returns a buffer of exactly `bytes` bytes. */
 export type MemoryFor = (bytes: number) => Bytes;
 
-/** An open file. A table holds no transaction and no lock between two reads. */
+/** A table file that is open for reading. It holds no transaction and no lock between reads. */
 export interface Table {
   /**
    * Returns the bytes of a block. The caller may keep and change them. Throws CORRUPTION when the file has no such
@@ -59,7 +62,7 @@ export interface Table {
    * Returns the block `number` and the blocks after it: at least one block, and at most `most`. It is faster to read
    * several blocks together. They may share memory, so a kept block can keep all of them in memory.
    *
-   * `memoryFor` returns the memory for the blocks. Default: new memory.
+   * `memoryFor` supplies the buffer to read into. By default a new one is allocated.
    */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
   close(): void;

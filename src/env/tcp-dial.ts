@@ -6,12 +6,12 @@ import type { ConnectFailure, Socket, SocketHandler } from "./net.ts";
 
 /** If an address does not answer within this time (ms), the next address of the host is tried, too. */
 const nextAddressMs = 100;
-/** The largest number of addresses that one dial tries. */
+/** If a host name resolves to several IP addresses, a connection attempt tries at most this many of them. */
 const addressesMax = 4;
 
 /**
- * If the addresses of a host fail in different ways, the dial reports the failure with the highest number. So it reports
- * `refused` only if all addresses have refused the connection.
+ * Ranks connection failures. If a host's IP addresses fail in different ways, the highest rank is reported. So `refused` is
+ * reported only if every address that was tried refused the connection.
  */
 const certainty: Record<ConnectFailure, number> = { refused: 0, reset: 1, unreachable: 2 };
 
@@ -20,11 +20,11 @@ interface Failed {
   readonly kind: ConnectFailure;
 }
 
-/** The parts of a dial that differ between Bun and Node.js. */
+/** The dependencies of `TcpDial` that differ between Bun and Node.js. */
 export interface DialRuntime {
   readonly clock: Clock;
   readonly names: HostNames;
-  /** Makes a Socket of an open connection, and passes it to `opened`. */
+  /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
   adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
   /** Checks a refused connection. Returns an error code when the true reason is a missing route to the host. */
   noRouteTo?(address: string, port: number): Promise<string | undefined>;
@@ -124,7 +124,9 @@ export class TcpDial {
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
-  /** Calls `failed` from the event loop, so that nobody catches its exceptions. They are bugs, and must end the process. */
+  /**
+   * Calls `failed` in a later turn of the event loop, so that an exception in it (a bug) is uncaught and ends the process.
+   */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
       if (this.#isOver) return;

@@ -1,7 +1,7 @@
 import type { Disk } from "./disk.ts";
 import type { Tables } from "./tables.ts";
 
-/** The part of the outside world that a worker may use. A worker may wait for the disk. */
+/** The system services available in a worker thread. Unlike the main thread, a worker may block on disk I/O. */
 export interface WorkerEnv {
   readonly disk: Disk;
   readonly tables: Tables;
@@ -28,7 +28,7 @@ export type WorkerPace = "idle" | "busy" | "gentle";
 
 export type MakeWorkerService = (env: WorkerEnv, send: (message: unknown) => void) => WorkerService;
 
-/** Starts threads beside the event loop. Every thread runs the same kind of WorkerService. */
+/** Starts background threads. Every thread runs the same kind of WorkerService. */
 export interface Workers {
   /**
    * Starts a worker. `receive` gets each message of the worker, in a separate turn of the event loop or during
@@ -39,15 +39,14 @@ export interface Workers {
 
 export interface WorkerThread {
   /**
-   * The number of finished slices of work. A slice takes a few milliseconds. If a busy worker does not increase this
-   * number, the thread or its disk hangs.
+   * How many calls of `WorkerService.work` have finished, each normally a few ms long. If this stops growing while the
+   * worker has work, the thread or its disk hangs.
    */
   readonly slices: number;
   /** Sends a message. Plain data is copied, and a SharedArrayBuffer is shared. */
   post(message: unknown): void;
   /**
-   * Blocks the event loop until a message of the worker has arrived and was received, but for at most `ms`
-   * milliseconds.
+   * Blocks the event loop until a message from the worker has been passed to `receive`, or `ms` milliseconds have passed.
    */
   wait(ms: number): void;
   /**
