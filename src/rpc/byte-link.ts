@@ -34,9 +34,8 @@ export interface Closing {
 export const endedByPeer: Closing = { cause: "ended", text: "the other side has ended" };
 
 /**
- * The user of a `ByteLink` (a connection that carries bytes), for example the frame protocol. The connection calls these
- * methods to report events. It never calls them inside a call of the owner. Example: `closed` is called some time after
- * `terminate` has returned.
+ * The callbacks through which a `ByteLink` reports to the protocol on top of it. They are never called from inside a call
+ * that the protocol makes: for example, `closed` comes after `terminate` has returned.
  */
 export interface LinkOwner {
   /**
@@ -48,14 +47,15 @@ export interface LinkOwner {
   read(bytes: Bytes): Bytes;
   /** Bytes of memory that the owner holds for a message that has not arrived completely. */
   readonly heldBytes: number;
-  /** The peer has read so much output that the owner may prepare answers again. See `ByteLink.isBacklogged`. */
+  /**
+   * Called when the output backlog has drained, so that the owner may produce replies again. See `ByteLink.isBacklogged`.
+   */
   hasRoomAgain?(): void;
-  /** The socket was full, and accepts bytes again. */
+  /** Called when the socket's send buffer was full and has room again. */
   drained?(): void;
   /**
-   * The peer will send nothing more, and everything that it sent was read. An owner that has only a part of a message
-   * must call `terminate`. Otherwise the connection closes: at once if this side has dialled it, else when all requests
-   * are answered or after `halfOpenMs`.
+   * Called at the end of the input (EOF). An owner that holds an incomplete message must call `terminate`. Otherwise an
+   * outgoing connection closes at once, and an incoming one when all requests are answered or after `halfOpenMs`.
    */
   ended?(): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
@@ -76,7 +76,7 @@ export interface LinkOptions {
 }
 
 /**
- * A connection that carries bytes, for any protocol of requests and answers.
+ * Wraps a socket with output buffering, backpressure and graceful close, for any request-reply protocol.
  *
  * Output: append a message to the writer that `begin` returns, then call `end`. Messages collect until `flush` writes
  * all of them to the socket at once. Call `flush` once in a turn of the event loop. The connection keeps the bytes that
@@ -98,7 +98,7 @@ export class ByteLink implements SocketHandler {
    * The states, in their order. `terminate` skips to the last one.
    * - `open`: messages are sent and received
    * - `closing`: the queued output is still sent
-   * - `finished`: all output was sent, and this side has ended
+   * - `finished`: all output was sent, and the socket is shut down for writing
    * - `gone`: the connection is closed
    */
   #state: "open" | "closing" | "finished" | "gone" = "open";
@@ -113,22 +113,22 @@ export class ByteLink implements SocketHandler {
   /** New messages are appended here. */
   #output = new ByteWriter(initialBytes);
   /**
-   * The bytes that the socket takes next. When it has taken all, this writer and `#output` are exchanged. So no byte is
+   * The buffer that is being written to the socket. When it is fully written, it is swapped with `#output`, so nothing is
    * copied.
    */
   #sending = new ByteWriter(initialBytes);
-  /** Bytes of `#sending` that the socket has taken. */
+  /** How many bytes of `#sending` have been written to the socket. */
   #sent = 0;
-  /** Whether the socket has taken only a part of the output. Then it calls `drain` when it has room again. */
+  /** Whether the socket's send buffer is full. The socket calls `drain` when it has room again. */
   #isBlocked = false;
   /** Where the current message begins in `#output`; -1 between messages. */
   #messageStart = -1;
-  /** Bytes that the socket has taken since the connection was opened. */
+  /** The total number of bytes written to the socket. */
   #takenBytes = 0;
 
   /** Bytes of memory that requests take until they are answered. See `hold`. */
   #requestBytes = 0;
-  /** Counts the memory of many connections together, this one included. */
+  /** The memory budget that this connection shares with others. Undefined until `countIn` is called. */
   #held: HeldBytes | undefined = undefined;
   /** Bytes of memory that this connection has last reported to `#held`. */
   #countedBytes = 0;
@@ -136,16 +136,16 @@ export class ByteLink implements SocketHandler {
   /** Limits how much input is read in one turn of the event loop. Undefined: everything is read as it arrives. */
   #turns: ReadTurns | undefined = undefined;
   /**
-   * Bytes that the owner left unread. `#turns`, which limits the input, has counted them already and must not count
-   * them again.
+   * The part of the last input chunk that `LinkOwner.read` left for later. It was already charged to the read budget,
+   * `#turns`.
    */
   #rest: Bytes = emptyBytes;
-  /** Chunks that arrived after `#rest`. */
+  /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
   #unread: Bytes[] = [];
   #unreadBytes = 0;
   /** Whether this connection waits in the queue of `#turns`, to read more input in a later turn of the event loop. */
   #isQueued = false;
-  /** Whether input waits until requests are answered, or until the peer reads its answers. */
+  /** Whether reading is suspended, because too many requests are unanswered or the peer does not read its replies. */
   #isHeldBack = false;
   #isPaused = false;
 
@@ -169,14 +169,14 @@ export class ByteLink implements SocketHandler {
     return this.#state === "open";
   }
 
-  /** Whether the peer has ended its side: it sends nothing more, and may still read. */
+  /** Whether the peer has half-closed the connection: it sends nothing more, but may still read. */
   get isPeerEnded(): boolean {
     return this.#isPeerEnded;
   }
 
   // ---- output ----
 
-  /** The number of bytes that were appended and that the socket has not taken yet. */
+  /** The number of output bytes that have not been written to the socket yet. */
   get queuedBytes(): number {
     return this.#sending.length - this.#sent + this.#output.length;
   }
@@ -192,8 +192,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * The writer for output. The owner may append a short message to it without `begin` and `end`, also when the queue is
-   * full. Do not keep the writer: a flush replaces it.
+   * The output buffer. A short message, such as a ping, may be appended directly, which bypasses the size limit of
+   * `begin`. Do not keep a reference: a flush replaces the buffer.
    */
   get writer(): ByteWriter {
     return this.#output;
@@ -205,9 +205,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Begins a message and returns the writer for it. Returns undefined when the connection is closing or too much output
-   * waits. Then the caller must not call `end`. When too much output waits, a connection that the peer has dialled is
-   * also dropped.
+   * Starts an outgoing message: append it to the returned buffer, then call `end`. Returns undefined if the connection is
+   * closing or the output buffer is full; do not call `end` then. A full buffer also drops an incoming connection.
    */
   begin(): ByteWriter | undefined {
     assert(this.#messageStart < 0, "a message begins after the last one ended");
@@ -221,23 +220,24 @@ export class ByteLink implements SocketHandler {
     return this.#output;
   }
 
-  /** Ends the message. The next `flush` sends it. `isAnswer` says whether the message answers one of the open requests. */
+  /**
+   * Completes the message started by `begin`; the next `flush` sends it. `isAnswer`: it is a reply, so one request fewer
+   * is open.
+   */
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Usually `flush` reports the memory of new output. While the socket accepts no bytes, `flush` does nothing, so the
-    // memory is reported here.
+    // `flush` normally charges new output to the memory budget, but it does nothing while the socket is full.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
       if (this.#isHeldBack && this.#openRequests <= this.#turns!.openRequestsMax / 2) this.#continueReading();
     }
-    // Close the connection when the peer has ended its side and has all its answers. If some of its requests were not read
-    // yet, `readMore` reads them first.
+    // If the peer has half-closed the connection, close it once all its requests are read and answered.
     if (this.#isPeerEnded && this.#openRequests === 0 && !this.isInputWaiting) this.close(endedByPeer);
   }
 
-  /** Drops the message that was begun. */
+  /** Discards the incomplete message started by `begin`. */
   cancel(): void {
     assert(this.#messageStart >= 0, "a message is cancelled after it began");
     const before = this.#output.view().slice(0, this.#messageStart);
@@ -252,8 +252,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Tries to send the output, and then returns whether much of it still waits because the peer does not read. When this
-   * is true, the owner should prepare no more answers until its method `hasRoomAgain` is called.
+   * Whether at least `backlogBytesMax` bytes of output remain queued even after a flush. If so, the owner should produce
+   * no more replies until its `hasRoomAgain` is called.
    */
   isBacklogged(): boolean {
     if (this.queuedBytes < backlogBytesMax) return false;
@@ -267,8 +267,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Whether the socket has taken the byte at this position of the outgoing stream. If so, a message that begins there may
-   * have reached the peer.
+   * Whether the byte at this offset of the outgoing stream was written to the socket. If so, a message that begins there
+   * may have reached the peer.
    */
   hasTaken(offset: number): boolean {
     return this.#takenBytes > offset;
@@ -281,15 +281,12 @@ export class ByteLink implements SocketHandler {
     return this.#openRequests;
   }
 
-  /**
-   * Counts one more request without an answer. The owner calls this for each request that it has read. When the owner ends
-   * the answer with `end(true)`, there is one request less.
-   */
+  /** Call for each request that was read. It stays in `openRequests` until its reply is completed with `end(true)`. */
   requestArrived(): void {
     this.#openRequests++;
   }
 
-  /** Adds `bytes` to the memory that the requests of this connection take. A negative number makes it less. */
+  /** Charges `bytes` of memory, used by a pending request, to this connection. Pass a negative number to release them. */
   hold(bytes: number): void {
     if (this.#state === "gone") return;
     this.#requestBytes += bytes;
@@ -312,7 +309,7 @@ export class ByteLink implements SocketHandler {
     );
   }
 
-  /** From now on `held` counts the memory of this connection, and `turns` limits its input. */
+  /** Puts this connection under the shared memory limit `held` and, if given, the shared read budget `turns`. */
   countIn(held: HeldBytes, turns?: ReadTurns): void {
     this.#held = held;
     this.#turns = turns;
@@ -334,10 +331,7 @@ export class ByteLink implements SocketHandler {
     return hasHeard;
   }
 
-  /**
-   * Notes a sign of life. The owner calls this when it has read an answer, which shows that the peer receives what this side
-   * sends.
-   */
+  /** Records that the peer is alive, for `takeHeard`. Call when a reply arrives, which proves that both directions work. */
   heard(): void {
     this.#hasHeard = true;
   }
@@ -353,7 +347,7 @@ export class ByteLink implements SocketHandler {
     return turns === undefined || (!this.#isOccupied && !turns.hasWaiting && turns.hasTimeLeft());
   }
 
-  /** Whether input waits for a later turn of the event loop, or until requests are answered. */
+  /** Whether received input is postponed: to a later turn of the event loop, or until earlier requests are answered. */
   get isInputWaiting(): boolean {
     return this.#isQueued || this.#isHeldBack;
   }
@@ -369,8 +363,7 @@ export class ByteLink implements SocketHandler {
   /** Reads bytes that have arrived, or keeps them for later. The socket calls this. */
   data(bytes: Bytes): void {
     if (this.#options.side === "accepted") this.#hasHeard = true;
-    // Input is read and dropped while the connection closes. Unread input would reset the connection and lose queued
-    // output.
+    // While closing, discard input. Input left unread in the socket would cause a TCP reset, which loses queued output.
     if (this.#state !== "open") return;
     if (this.#turns === undefined) return this.#read(bytes);
     const mayRead = !this.isInputWaiting && !this.#isOccupied && !this.#turns.hasWaiting;
@@ -392,7 +385,7 @@ export class ByteLink implements SocketHandler {
       this.#read(bytes);
     }
     if (this.#state === "gone" || this.isInputWaiting) return;
-    // The socket is resumed also while the connection closes, because unread input would reset the connection.
+    // Resume even while closing: input left unread in the socket would cause a TCP reset.
     if (this.#isPaused) this.#socket.resume?.();
     this.#isPaused = false;
     if (this.#isPeerEnded) this.ended();
@@ -421,16 +414,14 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // While the connection closes, nothing is answered any more, so there is no answer to wait for.
+    // A closing connection sends no more replies, so its input must not wait for them.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
     this.#turns!.enqueue(this);
   }
 
-  /**
-   * Reads the input that had to wait for answers. Called when requests were answered, or when the peer has read its answers.
-   */
+  /** Schedules reading again if backpressure had suspended it. Called when requests were answered or output has drained. */
   #continueReading(): void {
     if (this.#isHeldBack) this.#wait();
   }
@@ -438,8 +429,8 @@ export class ByteLink implements SocketHandler {
   // ---- closing ----
 
   /**
-   * Sends all queued output, ends this side, and waits until the peer ends its side. Cuts the connection when it makes no
-   * progress for `closeGraceMs`. Only the first call has an effect.
+   * Closes gracefully: sends the queued output, shuts down writing, and waits for the peer to close. Aborts after
+   * `closeGraceMs` without progress. Only the first call has an effect.
    */
   close(closing: Closing): void {
     if (this.#state !== "open") return;
@@ -447,7 +438,7 @@ export class ByteLink implements SocketHandler {
     this.#state = "closing";
     this.#closing = closing;
     this.#watchProgress();
-    // Input that waited for answers must be read and dropped now: unread, it would reset the connection.
+    // Resume reading and discard the input: if it stayed in the socket, closing would cause a TCP reset.
     this.#continueReading();
     this.flush();
   }
@@ -477,8 +468,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * The socket calls this when the peer has ended its side. A connection that this side has dialled closes at once.
-   * Otherwise the answers to the last requests are sent first, for at most `halfOpenMs`.
+   * The socket calls this at the end of the input (EOF). An outgoing connection closes at once. An incoming one first
+   * waits up to `halfOpenMs` for its open requests to be answered.
    */
   ended(): void {
     this.#isPeerEnded = true;
@@ -531,7 +522,7 @@ export class ByteLink implements SocketHandler {
     this.#sent = 0;
   }
 
-  /** Ends this side after the socket has taken all output. The socket calls `closed` when both sides have ended. */
+  /** Shuts down writing after the last output was written. The socket calls `closed` when the peer has closed, too. */
   #finish(): void {
     this.#state = "finished";
     this.#watchProgress();

@@ -39,16 +39,16 @@ export interface ClientEndEnv {
 
 export interface ClientEndOptions {
   /**
-   * Connects at once, and again after each loss. Members use this option for their connections to each other. Before each
-   * further dial there is a random wait, which `chance` draws. The waits grow up to `backOffMaxMs`. Only the first dial
-   * after a loss may start at once (see `#lost`). Without this option, a connection is made only when there is a call.
+   * If set, connects at once and reconnects after each loss, as members do with each other. Retries use exponential
+   * backoff up to `backOffMaxMs`, with jitter from `chance`; the first may be immediate. If unset, connects only when a
+   * call needs it.
    */
   readonly keepConnected?: { readonly chance: { int(min: number, max: number): number } };
   readonly connectTimeoutMs?: number;
   readonly outputBytesMax?: number;
   readonly pendingCallsMax?: number;
   readonly closeGraceMs?: number;
-  /** Gets the messages and requests of the peer, but not the replies to calls. See ConnectionOwner.frame. */
+  /** Called for each frame from the peer that is not a reply to a call. See `ConnectionOwner.frame`. */
   readonly onFrame?: (frame: Frame) => void;
   readonly onConnected?: (reply: HelloReply) => void;
   /**
@@ -95,7 +95,7 @@ export class ClientEnd {
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
   readonly #silence: Silence;
-  /** The timer for the next check of the connection. */
+  /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
   #backOffMs = backOffMinMs;
   #connectedAt = 0;
@@ -172,16 +172,15 @@ export class ClientEnd {
   }
 
   /**
-   * The present lease time of the cluster, in ms: the time in the server's answer to the hello, plus the time since then.
-   * Lease time is a clock of the cluster that runs only while a leader works. 0 without a connection, or when the server did
-   * not know the lease time.
+   * Estimates the current time on the cluster's lease clock, in ms: the value from the handshake plus the time since
+   * then. 0 without a connection, or if the server sent no time.
    */
   get serverTimeMs(): number {
     if (this.#connection === undefined || this.#reply === undefined || this.#reply.timeMs === 0) return 0;
     return this.#reply.timeMs + Math.floor(this.#env.clock.monotonicMs() - this.#connectedAt);
   }
 
-  /** Bytes that the socket of the current connection has not taken yet. */
+  /** The number of output bytes that have not been written to the socket yet. 0 without a connection. */
   get queuedBytes(): number {
     return this.#connection?.queuedBytes ?? 0;
   }
@@ -221,8 +220,8 @@ export class ClientEnd {
   }
 
   /**
-   * Like `call`, but without a promise: `call.resolve` gets the result. If that is a failure, `call.resolve` must not make
-   * another request in the same turn of the event loop. The new request could fail at once, too, and so on without end.
+   * Like `call()`, but passes the result to the callback `call.resolve`. After a failure, the callback must not retry in
+   * the same turn of the event loop: a request can fail synchronously, so it could recurse for ever.
    */
   request(call: PendingCall): void {
     call.offset = -1;
@@ -248,7 +247,10 @@ export class ClientEnd {
     return true;
   }
 
-  /** Like `send`, without a closure: append the body to the writer that is returned, then call `endMessage`. */
+  /**
+   * Starts a one-way message like `send`, without a closure: append the body to the writer that is returned, then call
+   * `endMessage`.
+   */
   beginMessage(method: number): ByteWriter | undefined {
     return this.#connection?.begin(frameKind.message, method, 0);
   }
@@ -337,20 +339,20 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
-    // If nothing listens at the address, or the server there refuses this client, a silent older connection will not answer
-    // again. So it is dropped.
+    // This dial may have been meant to replace an unresponsive connection. If the port is closed or the server refuses
+    // this client, that connection will never recover, so drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);
     for (const call of this.#calls.takeWhere(false))
       call.resolve(failure(outcome.reason, false, outcome.text));
     this.#options.onDialFailed?.(outcome);
     const tookMs = this.#env.clock.monotonicMs() - this.#dialledAtMs;
-    // If this dial has waited long for an answer, the next one follows soon, because the network may work again at any
+    // A dial that timed out has already waited longer than any backoff. Retry soon: the network may recover at any
     // moment.
     if (outcome.kind === "silence" && tookMs >= backOffMaxMs) this.#backOffMs = backOffMinMs;
     this.#dialLater();
   }
 
-  /** Drops the silent connection, if there is one. */
+  /** Drops the old, unresponsive connection, if there is one, and fails the calls that were sent on it. */
   #retire(why: string): void {
     const old = this.#connection;
     if (old === undefined) return;
@@ -401,7 +403,10 @@ export class ClientEnd {
     }
   };
 
-  /** Keeps the connection that was silent, because it answers before the new connection is made. Stops the dial. */
+  /**
+   * Called when an unresponsive connection answers again. Cancels the dial for its replacement, and sends the waiting
+   * calls.
+   */
   #answersAgain(connection: Connection<undefined>): void {
     this.#stopDialling();
     this.#sendWaiting(connection);
@@ -428,7 +433,7 @@ export class ClientEnd {
   };
 
   #answered(frame: Frame): void {
-    // A late reply finds no call, because the call has ended at its deadline.
+    // If the call has already timed out, it is no longer in `#calls`, and the reply is ignored.
     this.#calls.take(frame.requestId)?.resolve({ ok: true, body: frame.body() });
   }
 
@@ -439,8 +444,8 @@ export class ClientEnd {
       return;
     }
     const now = this.#env.clock.monotonicMs();
-    // The next wait is short again only if this connection lasted for a while. Otherwise a peer that accepts connections and
-    // closes them at once would be dialled again and again without a pause.
+    // Reset the backoff only if the connection lasted a while. Otherwise a peer that accepts connections and closes them
+    // at once would be redialled in a tight loop.
     if (now - this.#connectedAt >= stableMs) this.#backOffMs = backOffMinMs;
     this.#tellLost(connection, closing.text);
     if (closing.cause === "closed" || now - this.#redialledAtOnceAt < backOffMaxMs) this.#dialLater();
@@ -459,7 +464,7 @@ export class ClientEnd {
   #dialLater(): void {
     if (this.#closed !== undefined || this.#attempt !== undefined) return;
     const chance = this.#options.keepConnected?.chance;
-    // Without `keepConnected`, dial again only when calls wait on a silent connection.
+    // Without `keepConnected`, redial only to replace an unresponsive connection that has pending calls.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
     const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;
     this.#backOffMs = Math.min(this.#backOffMs * 2, backOffMaxMs);
@@ -522,7 +527,7 @@ function foreignText(name: string, found: string, { clusterId }: ExpectedCluster
 
 const silentText = "nothing arrives on it";
 
-/** The owner of connections that this side has given up. It ignores their events. */
+/** An event handler that ignores everything. It is set on connections that `ClientEnd` has abandoned. */
 const retired: ConnectionOwner<undefined> = { frame: () => {}, closed: () => {} };
 
 function failure(reason: FailureReason, wasSent: boolean, text: string): CallFailure {

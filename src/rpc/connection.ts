@@ -15,16 +15,16 @@ import {
   unaskedPongEveryMs,
 } from "./wire-limits.ts";
 
-/** Gets the events of a connection. The connection never calls these methods inside a call of the owner. */
+/** The callbacks of a `Connection`. They are never called from inside a call that the owner makes to the connection. */
 export interface ConnectionOwner<Context> {
   /**
    * A frame has arrived. It is valid until this method returns (see Frame). A DecodeError that is thrown here closes the
    * connection with the cause `protocol`. So decode the whole body before you act on it.
    */
   frame(connection: Connection<Context>, frame: Frame): void;
-  /** The peer has read so much output that the owner may prepare replies again. See `isBacklogged`. */
+  /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
   hasRoomAgain?(connection: Connection<Context>): void;
-  /** The peer answers again on a connection that was marked as silent. */
+  /** Called when the peer answers a ping after `markSilent` had marked the connection as unresponsive. */
   answersAgain?(connection: Connection<Context>): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
   closed(connection: Connection<Context>, closing: Closing): void;
@@ -52,13 +52,13 @@ export class Connection<Context = unknown> implements LinkOwner {
   #isReply = false;
   /** How many frames have arrived. */
   #frameCount = 0;
-  /** The result of the last `checkProgress`: the bytes of the unfinished frame, and the number of frames before it. */
+  /** What the last `checkProgress` saw: the received bytes of the incomplete frame, and the number of complete frames. */
   #checked = { bytes: 0, frames: 0 };
 
   #isSilent = false;
   /** The number of the last ping that was sent. The first one is 1. */
   #pingNumber = 0;
-  /** The number of the last ping from the peer, until this side has answered it. */
+  /** The sequence number of a received ping that still needs a pong. Undefined if there is none. */
   #owedPong: number | undefined = undefined;
   #lastPongAtMs = Number.NEGATIVE_INFINITY;
 
@@ -81,7 +81,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     return this.link.isOpen;
   }
 
-  /** The number of bytes of frames that the socket has not taken yet. */
+  /** The number of output bytes that have not been written to the socket yet. */
   get queuedBytes(): number {
     return this.link.queuedBytes;
   }
@@ -92,14 +92,14 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Tries to send the output, and then returns whether much of it still waits because the peer does not read. When this
-   * is true, the owner should prepare no more replies until its method `hasRoomAgain` is called.
+   * Whether at least `backlogBytesMax` bytes of output remain queued even after a flush. If so, the owner should produce
+   * no more replies until its `hasRoomAgain` is called.
    */
   isBacklogged(): boolean {
     return this.link.isBacklogged();
   }
 
-  /** Adds `bytes` to the memory that the requests of this connection take. A negative number makes it less. */
+  /** Charges `bytes` of memory, used by a pending request, to this connection. Pass a negative number to release them. */
   hold(bytes: number): void {
     this.link.hold(bytes);
   }
@@ -127,7 +127,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.link.end(this.#isReply);
   }
 
-  /** Drops the frame that was begun. */
+  /** Discards the incomplete frame started by `begin`. */
   cancel(): void {
     this.link.cancel();
   }
@@ -137,13 +137,16 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.link.flush();
   }
 
-  /** Allows large frames to arrive. Called when the hello, the first message on the connection, was accepted. */
+  /**
+   * Call when the handshake has succeeded. Enables pings, and raises the size limit of incoming frames to
+   * `frameBodyBytesMax`.
+   */
   establish(): void {
     this.#isEstablished = true;
     this.#parser.bodyBytesMax = frameBodyBytesMax;
   }
 
-  /** Sends the queue and closes the connection in good order. See `ByteLink.close`. */
+  /** Sends the queued output and closes the connection gracefully. See `ByteLink.close`. */
   close(text: string, cause: "closed" | "refused" = "closed"): void {
     if (!this.isOpen) return;
     // The goodbye tells the server that this side wants no more replies.
@@ -171,7 +174,7 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   // ---- pings ----
 
-  /** Whether the owner has marked this connection as silent and the peer has not answered a ping since then. */
+  /** Whether the peer is considered unresponsive: `markSilent` was called, and the latest ping is still unanswered. */
   get isSilent(): boolean {
     return this.#isSilent;
   }
@@ -182,8 +185,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Sends a ping, which the peer has to answer. Sends nothing while output waits for the socket: when the socket has room
-   * again, this is a sign of life, too. Sends nothing to a peer that has ended its side, because that peer cannot answer.
+   * Sends a ping. Does nothing if the peer has half-closed the connection and cannot answer. Also does nothing while the
+   * send buffer is full: if that drains, it proves just as well that the peer is alive.
    */
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
@@ -193,8 +196,8 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   #ponged(number: number): void {
     this.link.heard();
-    // Only the answer to the last ping ends the silence. The answer to an earlier ping may have been sent before the silence
-    // began.
+    // Only a pong for the latest ping clears `#isSilent`. An older pong may have been sent before the peer stopped
+    // responding.
     if (!this.#isSilent || number !== this.#pingNumber) return;
     this.#isSilent = false;
     this.owner.answersAgain?.(this);
@@ -276,8 +279,8 @@ export class Connection<Context = unknown> implements LinkOwner {
     if (isHello && this.#isEstablished) throw new DecodeError("a hello arrived after the first one");
     if (frame.kind === frameKind.request) this.link.requestArrived();
     if (frame.kind === frameKind.reply) this.link.heard();
-    // The goodbye says that the client reads no more replies. Its later frames are dropped. Otherwise it could send requests
-    // without end, and this node would work on replies that nobody reads.
+    // After a goodbye frame the client reads no more replies. Close and ignore later frames, so that it cannot keep this
+    // node busy with further requests.
     if (frame.kind === frameKind.goodbye) return this.link.close(endedByPeer);
     if (this.#isEstablished && (frame.kind === frameKind.ping || frame.kind === frameKind.pong)) {
       if (frame.kind === frameKind.ping) this.#owedPong = frame.requestId;
@@ -297,8 +300,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   drained(): void {
-    // A connection counts as silent until the peer answers the last ping. While the socket was full, pings were dropped, so
-    // the peer may never have received the last one. Therefore a new ping is sent.
+    // Pings are dropped while the send buffer is full. Send a new one, because only its pong can clear `#isSilent`.
     if (this.#isSilent) this.ping();
   }
 

@@ -66,8 +66,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #address: Address;
   readonly #timer: Timer;
   /**
-   * The attempts to connect that run at the same time. The system repeats a lost SYN only after 1, 3 and 7 s, and the
-   * network may work again long before. So this dial makes further attempts by itself.
+   * The TCP connection attempts in progress. New ones are started in parallel, because the kernel resends a lost SYN only
+   * after 1, 3 and 7 s, and the network may recover much sooner.
    */
   readonly #attempts: { cancel(): void }[] = [];
   #nextAttempt: Timer | undefined;
@@ -123,8 +123,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
 
   #attempt(): void {
     const { host, port } = this.#address;
-    // When there are too many attempts, the second one is given up. The first one stays, because an answer from far away may
-    // take long.
+    // At the limit, cancel the second-oldest connection attempt. Keep the oldest: on a slow network it may still succeed.
     if (this.#attempts.length >= attemptsMax) this.#attempts.splice(1, 1)[0]!.cancel();
     this.#nextAttempt = this.#clock.after(attemptEveryMs, () => this.#attempt());
     const attempt: { cancel(): void } = this.#net.connect(

@@ -1,9 +1,8 @@
 import { noId } from "./hello.ts";
 
 /**
- * The cluster that all connections of one client belong to. If the client was given a cluster id, it is this cluster.
- * Otherwise it is the cluster of the first server that answers. Later a server of another cluster may listen at the old
- * address of a member. The client must not use that server.
+ * Pins a client to one cluster: the one whose id it was given, or else that of the first server that answers. This keeps
+ * the client from using a server of another cluster that takes over a member's address.
  */
 export class ExpectedCluster {
   #clusterId: string;

@@ -42,8 +42,8 @@ export const frameKind = {
 export type FrameKind = (typeof frameKind)[keyof typeof frameKind];
 
 /**
- * A frame that has arrived. The parser reuses this object for the next frame. You may keep parts of its bytes (`subarray`).
- * But even a small part keeps the whole received chunk in memory, so copy it with `copyBytes`.
+ * A received frame. The parser reuses this object for the next frame. Views of its bytes stay valid, but keep the whole
+ * received chunk in memory, so use `copyBytes` for what you keep long.
  */
 export class Frame {
   kind: FrameKind = frameKind.message;
@@ -115,7 +115,7 @@ export class FrameParser {
     return this.#partial.length;
   }
 
-  /** Takes the next chunk. The caller must not change the chunk later, because frames are parts of it and no copies. */
+  /** Supplies the next received chunk. Do not modify it afterwards: the returned frames are views of it. */
   feed(chunk: Bytes): void {
     assert(this.#offset === this.#chunk.length, "a chunk is fed after the last one was parsed");
     this.#chunk = chunk;
@@ -191,7 +191,7 @@ export class FrameParser {
     return undefined;
   }
 
-  /** Begins a buffer for an unfinished frame with the rest of the chunk. */
+  /** Copies the incomplete frame at the end of the current chunk into a new buffer of `capacity` bytes. */
   #keep(available: number, capacity: number): void {
     this.#partial = new Uint8Array(capacity);
     this.#partial.set(this.#offset === 0 ? this.#chunk : this.#chunk.subarray(this.#offset));
@@ -241,12 +241,14 @@ export class FrameParser {
 const noBytes: Bytes = new Uint8Array(0);
 
 /**
- * The buffer for an unfinished frame grows by this factor. So a frame of 24 MiB is copied only a few times. A peer that
- * announces a large frame and sends only a little of it takes little memory.
+ * The buffer for an incomplete frame grows by this factor as bytes arrive, so even 24 MiB are copied only a few times. It
+ * is not allocated in full at once, because a peer could announce a large frame and never send it.
  */
 const growth = 4;
 
-/** Returns the start value of the checksum of a frame with this length. So the checksum also covers the length. */
+/**
+ * Returns the seed for a frame's CRC. It is derived from the length, so that the CRC also detects a damaged length field.
+ */
 function crcSeed(length: number): number {
   return (length ^ 0x4652_564b) >>> 0;
 }

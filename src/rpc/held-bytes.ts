@@ -8,9 +8,8 @@ export interface Holder {
 }
 
 /**
- * Counts the memory of many connections together. Each connection has a limit of its own, but all of them could reach it at
- * the same time. So when the sum is more than `bytesMax`, the connections that hold the most memory are closed, until an
- * eighth of `bytesMax` is free.
+ * A memory limit that many connections share. When their total exceeds `bytesMax`, the largest are closed until an eighth
+ * of it is free. Limits per connection are not enough, because all could be reached at once.
  */
 export class HeldBytes {
   /** The name of the connections in messages, for example "clients". */
@@ -37,14 +36,14 @@ export class HeldBytes {
     this.#holders.add(holder);
   }
 
-  /** Removes a connection. Before this call, the connection has to report that it holds no memory any more. */
+  /** Stops tracking a connection. It must first release all its bytes with `changed`. */
   delete(holder: Holder): void {
     this.#holders.delete(holder);
   }
 
   /**
-   * Adds a change of a connection's memory to the sum. `bytes` is the difference from the last report of the connection, and
-   * negative when the connection holds less.
+   * Reports that a connection's memory has grown by `bytes` (shrunk, if negative). Closes connections if the total is too
+   * high.
    */
   changed(bytes: number): void {
     this.#bytes += bytes;
@@ -73,5 +72,5 @@ export class HeldBytes {
   }
 }
 
-/** `#freedBytes` does not count smaller amounts than this. */
+/** Only releases of at least this many bytes are added to `#freedBytes`, which triggers the garbage collector. */
 const countedBytesMin = 4096;

@@ -46,9 +46,9 @@ export const noId = "0000000000000000";
 
 export type HelloRole = "peer" | "client";
 /**
- * The purpose of a connection. Peers have two connections, so that urgent messages (`control`) never wait for large ones
- * (`bulk`). `form` is for servers that form a new cluster, and for members that ask which node is at an address. A server
- * accepts a `form` connection even when the server is in no cluster, or in another one than the sender.
+ * What a connection carries. Between peers, `bulk` carries large messages and `control` urgent ones, which must not wait
+ * behind them. `form` is used to form a cluster, or to ask which node is at an address; it is accepted whatever the
+ * cluster id.
  */
 export type HelloPurpose = "control" | "bulk" | "client" | "form";
 
@@ -61,8 +61,8 @@ export interface Boot {
 }
 
 /**
- * Describes one start of a member's process: its boot, and the term and the last log index that the process has read from
- * its disk. Other members see by these numbers when the data folder is a copy or was set back to an earlier state.
+ * Identifies one start of a member's process, with the term and last log index that it found on disk. Other members use
+ * it to detect a copied or rolled-back data folder.
  */
 export interface ProcessStart {
   readonly boot: Boot;
@@ -90,11 +90,14 @@ export interface Hello {
    */
   readonly clientAddress?: string;
   /**
-   * The highest level that the sender supports; absent for level 1. The level of a cluster says which commands and
-   * formats its log and its state may contain. Clients tell their level from level 3 on.
+   * The highest feature level (set of commands and formats) that the sender supports. Absent for level 1, and for clients
+   * that support less than level 3.
    */
   readonly level?: number;
-  /** Describes the start of the sender's process. Undefined for clients, and before the cluster is formed. */
+  /**
+   * The sender's boot id, and its term and last log index at startup. Undefined for clients, and before the cluster is
+   * formed.
+   */
   readonly start?: ProcessStart;
 }
 
@@ -136,10 +139,7 @@ export interface HelloReply {
   readonly version: number;
   readonly clusterId: string;
   readonly nodeId: string;
-  /**
-   * The lease time of the cluster, in ms, as far as the server knows it; 0 when the server does not know it. Lease time is a
-   * clock of the cluster that runs only while a leader works.
-   */
+  /** The current time on the cluster's lease clock, in ms, or 0 if the server does not know it. */
   readonly timeMs: number;
   readonly keyBytesMax: number;
   readonly valueBytesMax: number;
@@ -156,7 +156,7 @@ export interface HelloReply {
    * each address.
    */
   readonly servers: string;
-  /** Describes the start of the server's process. Undefined before the cluster is formed. */
+  /** The server's boot id, and its term and last log index at startup. Undefined before the cluster is formed. */
   readonly start?: ProcessStart;
 }
 
@@ -244,9 +244,8 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
 }
 
 /**
- * The largest lease time that is accepted from a server, in ms: the last time that a Date can hold. Lease time is a clock of
- * the cluster that runs only while a leader works. A client adds the age of its connection to the lease time, and the sum is
- * still an exact integer.
+ * The largest timestamp that is accepted from a server, in ms: the maximum of a `Date`. A client can add the age of its
+ * connection to it and still have a safe integer.
  */
 export const timeMsMax = 8_640_000_000_000_000;
 
@@ -281,7 +280,7 @@ function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
 }
 
-/** Returns the first of these addresses, as many as fit into `helloServersBytesMax`. Spaces separate the addresses. */
+/** Truncates a space-separated list of addresses to `helloServersBytesMax` bytes, keeping only whole addresses. */
 export function firstServers(servers: string): string {
   return fromUtf8(cut(serversTag, toUtf8(servers)));
 }
@@ -311,7 +310,7 @@ function writeLevel(output: ByteWriter, level: number | undefined): void {
   output.bytes(Uint8Array.of(level & 0xff, level >>> 8));
 }
 
-/** Ignores bytes at the end, so that later versions can add some. */
+/** Decodes the field `start` of a hello. Ignores trailing bytes, so that later versions can extend it. */
 function readStart(bytes: Bytes): ProcessStart {
   const reader = new ByteReader(bytes);
   const boot = { number: reader.varint(), id: reader.id() };

@@ -34,8 +34,8 @@ import {
 } from "./wire-limits.ts";
 
 /**
- * The owner's answer to a hello, the first message on a connection. The listener adds the version. Fields that are left
- * out are sent empty, or as 0.
+ * What `ListenerOwner.greet` returns: the reply to a handshake. The listener adds the protocol version. Omitted fields
+ * are sent empty, or as 0.
  */
 export type Greeting = {
   readonly refusal?: { readonly code: RefusalCode; readonly text: string };
@@ -51,14 +51,14 @@ type Optional = "timeMs" | "bootId" | "servers" | "start";
 /** The names of the roles in messages for people. */
 const nouns: Readonly<Record<HelloRole, string>> = { peer: "members of the cluster", client: "clients" };
 
-/** The node that a listener belongs to. It gets the frames and the end of each connection that `greet` has accepted. */
+/** The callbacks of a `Listener`. `frame` and `closed` are called only for connections that `greet` has accepted. */
 export interface ListenerOwner<Context> extends ConnectionOwner<Context> {
   /**
    * Answers a hello (the first message on a connection) whose version and role are valid. May set `connection.context`,
    * and must not send anything yet.
    */
   greet(hello: Hello, connection: Connection<Context>): Greeting;
-  /** Gets a line about a connection that was refused, or closed because of its bytes. */
+  /** Logs that a connection was refused, or was closed for invalid input or for exceeding a limit. */
   log(line: string): void;
 }
 
@@ -69,8 +69,8 @@ export interface ListenerOptions {
   /** The roles (peer, client) that may connect to this port. */
   readonly roles: readonly HelloRole[];
   /**
-   * The `host:port` at which this server accepts the other role. The text of a refusal names it. Undefined when both roles
-   * use the same port.
+   * If clients and peers use separate ports: the `host:port` of the other one. It is named in the error for a connection
+   * to the wrong port.
    */
   readonly otherRoleAddress?: string;
   readonly helloTimeoutMs?: number;
@@ -106,11 +106,14 @@ export class Listener<Context = unknown> {
   readonly #linkOptions: LinkOptions;
   readonly #owner: ListenerOwner<Context>;
   readonly #acceptor: Acceptor;
-  /** All open connections. The value is the time limit for the hello, the first message, until it arrives. */
+  /**
+   * All open connections, each with the timer of its handshake timeout. The timer is undefined after a successful
+   * handshake.
+   */
   readonly #connections = new Map<Connection<Context>, Timer | undefined>();
   /** Connections whose hello (the first message) has not arrived or was not accepted, the oldest first. */
   readonly #unaccepted = new Set<Connection<Context>>();
-  /** Accepted connections by role. So a search among a few peers need not look at thousands of clients. */
+  /** The accepted connections, kept apart by role so that visiting the few peers does not scan thousands of clients. */
   readonly #accepted: Readonly<Record<HelloRole, Set<Connection<Context>>>> = {
     peer: new Set(),
     client: new Set(),
@@ -125,8 +128,8 @@ export class Listener<Context = unknown> {
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
-   * The limits about which a line was logged. The next line about the same limit is written only after the number of
-   * connections has fallen below half of the limit.
+   * The connection limits that were hit and logged. A limit is logged again only after the number of connections has
+   * fallen below half of it.
    */
   readonly #loggedLimits = new Set<"all" | "clients">();
   readonly #lines: RateLimitedLog;
@@ -216,9 +219,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Drops the oldest connection whose first message (the hello) was not accepted yet. Called when a new connection
-   * arrives and too many are open. The new connection gets the room because it may come from a member. Accepted
-   * connections stay, also when they are idle.
+   * Called when a new connection exceeds the limit. Drops the oldest connection that has not completed its handshake,
+   * since the new one may come from a member. Established connections stay, even if idle.
    */
   #makeRoom(): void {
     const [oldest] = this.#unaccepted;
@@ -275,8 +277,8 @@ export class Listener<Context = unknown> {
     connection.end();
     if (refusal !== undefined) {
       const line = `Refused the connection from ${connection.remote}: ${refusal.text}`;
-      // When there are too many clients, one line is written, and then none for a long time: see `#loggedLimits`. For other
-      // refusals, `#lines` writes one line for each reason in each period.
+      // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
+      // reason.
       if (refusal.code === "busy" && hello.role === "client") this.#logLimit("clients", line);
       else this.#lines.tell(line, refusal.text);
       connection.close(refusal.text, "refused");
@@ -318,8 +320,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Refuses a hello (the first message on a connection) because of its version, its role or the number of clients.
-   * Returns undefined when the owner has to decide.
+   * Returns a refusal if the handshake has no common protocol version, came to the wrong port, or exceeds the limit of
+   * clients. Otherwise returns undefined, and `ListenerOwner.greet` decides.
    */
   #refusalOf(hello: Hello): Greeting | undefined {
     const refuse = (code: RefusalCode, text: string): Greeting => ({

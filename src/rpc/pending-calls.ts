@@ -35,16 +35,14 @@ export interface CallFailure {
 /** The outcome of a call. `body` is not a copy. So it keeps the whole chunk of bytes in memory in which it arrived. */
 export type CallResult = { readonly ok: true; readonly body: Bytes } | CallFailure;
 
-/**
- * A request of a caller. The same object may be used again after its result, but not for two requests at the same time.
- */
+/** An outgoing request with its timeouts and callbacks. The object may be reused once its result has been delivered. */
 export interface PendingCall {
   readonly method: number;
   /** Appends the body of the request. It is called when the request is sent, now or after a dial. */
   write(body: ByteWriter): void;
   /** The time limit for the reply, in ms. */
   readonly timeoutMs: number;
-  /** The time limit for the connection, in ms; at most `timeoutMs`. */
+  /** How long the call may wait for a connection to be established, in ms; at most `timeoutMs`. */
   readonly connectMs: number;
   /**
    * Called once with the result: the reply, or the reason why there is none. `ClientEnd.request` may call this before it
@@ -63,7 +61,10 @@ export interface PendingCall {
    * latest time to send it. After that, it is the latest time for the reply.
    */
   deadlineAt: number;
-  /** The position of the request in the bytes that its connection sends; -1 while the request waits for a connection. */
+  /**
+   * The byte offset of the request in its connection's outgoing stream, used to tell whether it was sent. -1 while it
+   * waits for a connection.
+   */
   offset: number;
   /**
    * True when the caller has given up the call. Then the request is not sent if it still waits for a connection (`offset` is
@@ -139,7 +140,8 @@ export class PendingCalls {
   }
 
   /**
-   * Removes the calls whose deadline has passed. There may be none, because an answer to a call does not change the timer.
+   * Times out the calls whose deadline has passed, and sets the timer for the next deadline. None may be due, because a
+   * reply does not cancel the timer.
    */
   #expire(): void {
     this.#timer = undefined;

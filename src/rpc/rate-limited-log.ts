@@ -2,8 +2,8 @@ import type { Clock } from "../env/clock.ts";
 import { rateLimitedLinesMax, rateLimitedLinesMs } from "./wire-limits.ts";
 
 /**
- * Writes log lines about events that anybody on the network can cause. In each period it writes one line for each reason,
- * and a limited number of lines in all. So a flood of connections does not fill a disk.
+ * A logger for events that anybody on the network can cause, which must not fill the disk. In each window of
+ * `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total.
  */
 export class RateLimitedLog {
   readonly #clock: Clock;
@@ -17,7 +17,10 @@ export class RateLimitedLog {
     this.#log = log;
   }
 
-  /** Writes the line, unless a line with the same reason was written in this period or the limit is reached. */
+  /**
+   * Logs `line`, unless the current time window already has a line with this `reason`, or has `rateLimitedLinesMax`
+   * lines.
+   */
   tell(line: string, reason = line): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#sinceMs >= rateLimitedLinesMs) {

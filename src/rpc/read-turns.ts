@@ -15,9 +15,8 @@ export interface ReadTurnOptions {
   /** How many bytes of input may be read in one turn of the event loop. */
   readonly bytesMax: number;
   /**
-   * Returns how many requests of one connection may wait for their answers. With more, or with many unread answers, the
-   * input of the connection waits. Undefined for members: their messages must not wait for answers, because two members
-   * could wait for each other.
+   * Returns the number of unanswered requests at which a connection is no longer read. Undefined turns off all
+   * backpressure. That is used between members, which could otherwise deadlock waiting for each other.
    */
   readonly openRequestsMax?: () => number;
 }
@@ -35,9 +34,9 @@ export class ReadTurns {
   #hasBegun = false;
   #untilMs = 0;
   #bytes = 0;
-  /** How many more chunks may be read before the clock is read again. */
+  /** How many more input chunks may be read before the time budget is checked again. */
   #untilCheck = 0;
-  /** The next reader is at the position `#head`. The readers before this position have had their turn. */
+  /** The connections with postponed input, in FIFO order. The items before `#head` have been served already. */
   readonly #queue: Reader[] = [];
   #head = 0;
 
@@ -59,8 +58,7 @@ export class ReadTurns {
   }
 
   /**
-   * Returns whether a chunk of this many bytes may be read in this turn of the event loop. If so, the bytes are counted. The
-   * clock is read only once for several chunks.
+   * Returns whether the budget of this turn of the event loop allows reading another chunk. If so, charges `bytes` to it.
    */
   take(bytes: number): boolean {
     const mayTake = --this.#untilCheck <= 0 ? this.hasTimeLeft() : this.#bytes < this.#bytesMax;
@@ -77,7 +75,7 @@ export class ReadTurns {
     return !isOver;
   }
 
-  /** Whether any reader waits. Then no other connection may read before it. */
+  /** Whether any connection has input queued for a later turn. If so, new input must queue behind it. */
   get hasWaiting(): boolean {
     return this.#queue.length > this.#head;
   }
@@ -98,7 +96,7 @@ export class ReadTurns {
   readonly #end = (): void => {
     this.#hasBegun = false;
     this.#untilCheck = 0;
-    // A reader with more input enqueues itself again, so it reads on only after the other readers.
+    // Round robin: a connection with input left over goes to the back of the queue.
     while (this.hasWaiting && this.hasTimeLeft()) this.#next().readMore();
     if (this.hasWaiting && !this.#hasBegun) this.#begin();
   };
@@ -113,9 +111,13 @@ export class ReadTurns {
 }
 
 /**
- * The clock is read only once for this many chunks, because a look at the clock takes long compared with a small request.
+ * The time budget is checked once per this many input chunks, because reading the clock is slow compared with a small
+ * request.
  */
 const chunksPerCheck = 4;
 
-/** Readers that were called stay in the array for a while. When there are this many, they are removed in one step. */
+/**
+ * Served items are removed from the front of `ReadTurns.#queue` in batches of up to this many, to avoid shifting it each
+ * time.
+ */
 const headMax = 1024;

@@ -40,8 +40,8 @@ export interface Refusal {
   readonly leader: string;
   readonly text: string;
   /**
-   * The leader's lease time, in ms. Lease time is a clock of the cluster that runs only while a leader works. Undefined when
-   * the refusal contains no time.
+   * Only with ErrSessionEnded: the current time on the cluster's lease clock, in ms. The client starts its next session
+   * with it.
    */
   readonly timeMs?: number;
   /** Only in the refusal ErrCompacted: the oldest revision that can still be read. */
@@ -53,8 +53,8 @@ export interface AnswerHead {
   readonly term: number;
   readonly revision: number;
   /**
-   * Only for a stale read, which any node answers from its own state: the largest possible age of this state, in ms.
-   * "unknown" when the node has not heard a leader.
+   * Only for a stale read: an estimate of how far the answering node's data may lag behind the leader, in ms. "unknown"
+   * if the node has not caught up with a leader since its start.
    */
   readonly ageMs?: number | "unknown" | undefined;
   /**
@@ -69,7 +69,8 @@ export function encodeAnswerHead(body: ByteWriter, status: number, head: AnswerH
   body.varint(head.term);
   body.varint(head.revision);
   const { ageMs, wallMs } = head;
-  // The fields have fewer than 128 bytes, so their length is one byte.
+  // Placeholder for the length of the optional fields, filled in below. They take under 128 bytes, so the varint is one
+  // byte.
   body.u8(0);
   const start = body.length;
   if (ageMs !== undefined) {

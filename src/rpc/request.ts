@@ -24,7 +24,7 @@ export const isForwarded = 4;
 const knownOptions = isStale | mayForward | isForwarded;
 
 export interface RequestHead {
-  /** After this time, in ms, the caller no longer waits for the reply. */
+  /** How many more milliseconds the caller will wait for the reply. */
   readonly remainingMs: number;
   /** Bit flags: `isStale`, `mayForward` and `isForwarded`. Example: 3 means `isStale` and `mayForward`. */
   readonly options: number;
@@ -56,7 +56,7 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
 /** A flag of Get: the reply also contains the revisions `created` and `modified`, and the number of versions. */
 export const withLife = 1;
 
-/** The largest `remainingMs`: one day. No caller waits longer, and sums of times stay small. */
+/** A request's timeout (`remainingMs`) is capped at one day, which keeps computed deadlines within range. */
 const remainingMsMax = 86_400_000;
 
 function varintBytes(value: number): number {

@@ -1,12 +1,10 @@
 import type { Clock } from "../env/clock.ts";
 
 /**
- * Helps to decide whether the peer of a connection is silent. The owner checks the connection at regular intervals. This
- * class counts how many checks in a row have found no new sign of life from the peer.
+ * Detects an unresponsive peer, by counting the consecutive periodic checks that found no sign of life from it.
  *
- * When this process pauses, it reads nothing, although its peers may have sent something. Such a pause must not count as a
- * silence of the peers. So the class counts checks and not time: a long pause delays only one check, and a check that is
- * much too late is not counted.
+ * It counts checks instead of measuring time, and ignores a check that is very late. Otherwise a pause of this process
+ * would make healthy peers look unresponsive.
  */
 export class Silence {
   readonly #clock: Clock;
@@ -36,7 +34,7 @@ export class Silence {
     return this.#misses;
   }
 
-  /** Starts to count from zero. */
+  /** Resets the number of consecutive checks without a sign of life to 0. */
   reset(): void {
     this.#misses = 0;
     this.#checkedAtMs = this.#clock.monotonicMs();

@@ -21,9 +21,9 @@
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
-/** The largest index, term and revision of a state. Sums with them are still exact integers. */
+/** The largest index, term or revision accepted in a snapshot. It leaves them room to grow within the safe integers. */
 const placeMax = 2 ** 52;
-/** The version of the format of pieces and rows. */
+/** The version of the wire format of snapshots. */
 const version = 1;
 
 /** The answer to OpenSnapshot. */
@@ -34,13 +34,13 @@ export interface SnapshotHead {
   readonly revision: number;
   readonly bytes: number;
   /**
-   * The level of the answering node, which says which commands and formats its state may contain (kv/DESIGN.md). It may be
-   * higher than the level of the snapshot, because the snapshot may be older than the present state.
+   * The current feature level of the answering node's state (kv/DESIGN.md). The snapshot may be older and have a lower
+   * one.
    */
   readonly level: number;
   /**
-   * The oldest revision that can be read in the state. Only in answers to members, from level 2 on. Without it the state
-   * has no history.
+   * The oldest readable revision in the snapshot. Sent only to members, from feature level 2 on. If it is absent, the
+   * snapshot has no old revisions.
    */
   readonly historyFloor?: number | undefined;
 }
@@ -81,8 +81,7 @@ export function decodeSnapshotHead(reader: ByteReader): SnapshotHead {
     level: reader.varint(),
     ...(reader.remaining > 0 && { historyFloor: reader.varint() }),
   };
-  // A member that takes over this state continues to count from these numbers. They must be so small that the larger numbers
-  // are exact integers, too.
+  // The member that installs the snapshot keeps incrementing these numbers, so they must be well below 2^53.
   if (Math.max(head.index, head.term, head.revision) > placeMax)
     throw new DecodeError(`a snapshot's index, term or revision is larger than ${placeMax}`);
   if (head.historyFloor !== undefined && head.historyFloor > head.revision)

@@ -33,23 +33,22 @@ export const helloTextBytesMax = 1024;
 export const helloServersBytesMax = 1536;
 
 /**
- * The hello, the first message, has to arrive in this time after a connection was accepted. The time is long enough for
- * a slow network. It is short, so that only few connections without a hello are open at the same time.
+ * A new incoming connection is dropped if its hello (the handshake) does not arrive within this time. That is enough for
+ * a slow network, and keeps unidentified connections from piling up.
  */
 export const helloTimeoutMs = 5000;
 
 // ---- output of one connection ----
 
 /**
- * A connection counts as full when this many bytes of output wait in it: eight times the default limit of a value. A frame
- * may begin just below the limit, so one frame more may wait.
+ * A connection takes no new frames while this many bytes of output are queued: eight values of the default maximum size.
+ * The last frame may overshoot the limit.
  */
 export const outputBytesMax = 64 * 1024 * 1024;
 
 /**
- * When this many bytes wait in an accepted connection and its peer does not read them, the node stops working for it: it
- * reads no more requests and prepares no more answers. A peer that reads is not affected, because its socket soon has
- * room.
+ * Backpressure: while this many bytes of replies are queued for a client that does not read them, the server reads no
+ * more of its requests and produces no more replies for it.
  */
 export const backlogBytesMax = 1024 * 1024;
 
@@ -62,14 +61,14 @@ export const outputKeptBytesMax = 256 * 1024;
 /** A connection that is closing is cut off when it makes no progress for this time. */
 export const closeGraceMs = 5000;
 
-/** After the peer has ended its side, the answers to its last requests may take this long. */
+/** When the peer half-closes a connection, it is kept open for at most this long to answer the remaining requests. */
 export const halfOpenMs = 10_000;
 
 // ---- input of one connection ----
 
 /**
- * When the input of a connection has to wait, the connection still takes this many bytes or chunks from its socket. Then it
- * pauses the socket.
+ * While processing of a connection's input is postponed, up to this many bytes or chunks are buffered. Then the socket is
+ * paused.
  */
 export const unreadBytesMax = 64 * 1024;
 export const unreadChunksMax = 16;
@@ -95,9 +94,8 @@ export const frameProgressBytesMin = 1024;
 export const clientBytesMax = 256 * 1024 * 1024;
 
 /**
- * The maximum number of bytes of memory for all members together. A connection counts as one of a member when its first
- * message (the hello) contains the node id of a member. Any process can send such a hello, so a limit is needed. Real
- * members hold a few MiB, and rarely a large value.
+ * The memory limit for all incoming connections from members together, in bytes. Real members need a few MiB, and rarely
+ * more for a large value. The limit exists because any process can claim a member's node id.
  */
 export const memberBytesMax = 128 * 1024 * 1024;
 
@@ -107,8 +105,8 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * The garbage collector runs this long after the memory was freed, and `collections` times in all, because code of the same
- * turn of the event loop may still refer to the buffers. One run takes about 1 ms.
+ * After connections have freed much memory, the garbage collector is run `collections` times, each after a delay of
+ * `collectAfterMs`. An immediate run could find the buffers still referenced. One run takes about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;
@@ -128,45 +126,36 @@ export const clientConnectionsMax = 4096;
 export const otherConnectionsMax = 512;
 
 /**
- * A listener writes at most this many lines about refused and closed connections in each period, so they fill no disk.
+ * A `RateLimitedLog` writes at most this many lines per `rateLimitedLinesMs`, so that a flood of connections cannot fill
+ * the disk.
  */
 export const rateLimitedLinesMax = 200;
 export const rateLimitedLinesMs = 10_000;
 
 // ---- dials and calls ----
 
-/**
- * The usual time limit of a dial: in this time the connection has to be made, and the answer to the first message (the
- * hello) has to arrive.
- */
+/** The default timeout for connecting to a server, including the handshake. */
 export const connectTimeoutMs = 2000;
 
 /**
- * A dial that is not answered starts another attempt after this time. The system alone repeats a lost SYN only after 1, 3
- * and 7 s.
+ * While a TCP connect gets no answer, another one is started in parallel this often. The kernel by itself resends a lost
+ * SYN only after 1, 3 and 7 s.
  */
 export const attemptEveryMs = 250;
-/**
- * At most this many attempts of one dial run at the same time: the first one and the newest ones. There are only a few,
- * because each takes a file descriptor.
- */
+/** One dial keeps at most this many parallel TCP connects: the first and the newest ones. Each takes a file descriptor. */
 export const attemptsMax = 4;
 
-/**
- * The wait before a peer that cannot be reached is dialled for the second time. Each further wait is twice as long, up to
- * `backOffMaxMs`.
- */
+/** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The longest wait between two dials. So an absent peer costs about one dial a second. Dials that start at once after a lost
- * connection are at least this far apart, too.
+ * The maximum backoff before redialling an unreachable peer. Also, a lost connection is redialled without any backoff at
+ * most once in this time.
  */
 export const backOffMaxMs = 1000;
 
 /**
- * When a connection has lasted this long, the first wait after its loss is `backOffMinMs` again. This time must be shorter
- * than an election timeout. Otherwise the waits would grow when the connection to the leader breaks often, and the followers
- * would elect another leader.
+ * A connection that has lasted this long resets the reconnect backoff. Must be shorter than an election timeout:
+ * otherwise frequent disconnects from the leader would grow the backoff until the followers start an election.
  */
 export const stableMs = 100;
 
@@ -179,10 +168,9 @@ export const deadlineGrainMs = 5;
 // ---- silence ----
 
 /**
- * The side that dialled checks its connection this often. When no answer has arrived since the last check, it sends a ping.
- * After `silentChecks` such checks in a row, the connection counts as silent, and a second one is dialled. Example: the last
- * answer arrives at 0 ms. The checks at 300, 500 and 700 ms find no new answer. Then the ping of 300 ms has had 400 ms for
- * its answer.
+ * An outgoing connection is checked this often, and pinged if no reply has arrived since the last check. After
+ * `silentChecks` such checks in a row it is considered unresponsive, and a replacement is dialled. The first ping has had
+ * 400 ms by then.
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
