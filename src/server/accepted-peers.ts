@@ -16,9 +16,8 @@ export interface PeerListeners {
 }
 
 /**
- * The connections that other nodes have opened to this server. A process opens one connection for urgent messages and
- * another one for large messages. When a connection does not answer, the process opens a new one for the same purpose. Then
- * this server uses the newest one.
+ * Tracks the incoming connections from peers, so that this server can send on them. Each peer process opens a `control`
+ * connection for urgent messages and a `bulk` one for large messages. If it opens a replacement, the newest one is used.
  */
 export class AcceptedPeers implements AcceptedConnections {
   readonly #listeners: PeerListeners;
@@ -29,16 +28,16 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Adds a connection whose hello was accepted. From now on, this server uses it instead of an older connection of the same
-   * process for the same purpose. `bootId` is the id of the process: each start of a server gets a new one.
+   * Registers a peer's incoming connection after its handshake. For sending, it replaces an older one with the same
+   * `purpose` (control or bulk) from the same process, which `bootId` identifies.
    */
   add(nodeId: NodeId, bootId: string, purpose: HelloPurpose, connection: Connection<ConnectionInfo>): void {
     this.#connections.set(nameOf(nodeId, bootId, purpose), connection);
   }
 
   /**
-   * Removes a closed connection. If this server used it to send messages, the server now uses another open connection of the
-   * same process for the same purpose, if there is one.
+   * Unregisters a closed connection. If it was used for sending, falls back to another open connection of the same kind
+   * (control or bulk) from the same peer process, if there is one.
    */
   gone(connection: Connection<ConnectionInfo>): void {
     const { peer, bootId, purpose } = connection.context ?? {};

@@ -12,9 +12,9 @@ import {
   unknownPeerConnectionsMin,
 } from "./server-limits.ts";
 
-/** The server does not start if fewer connections than this would remain for clients. */
+/** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** Even a server of a smaller cluster needs enough descriptors for this many other members, because the cluster may grow. */
+/** The check of the file descriptor limit assumes at least this many other members, because a smaller cluster may grow. */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
@@ -40,10 +40,7 @@ export interface Descriptors {
   readonly others: number;
 }
 
-/**
- * Returns how many connections other processes may have open to this server. `wanted` is the number that the server allows
- * when it has enough descriptors.
- */
+/** Returns the limit on incoming connections: `wanted`, or less if the process has too few file descriptors. */
 export function connectionsMaxOf({ limit, others }: Descriptors, wanted: number): number {
   if (limit === undefined) return wanted;
   return Math.max(newConnectionsMin, Math.min(wanted, roomOf({ limit, others })));
@@ -58,8 +55,8 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
 }
 
 /**
- * Returns how many of the `connections` accepted connections may belong to clients. The others are for peers, and for
- * connections that have not sent a hello (the first message) yet.
+ * Returns the limit on client connections, at most `wanted`. It is the limit on all incoming `connections`, minus a
+ * reserve for peers and for connections that are still in the handshake.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
   return Math.max(0, Math.min(wanted, connections - unknownPeerConnectionsMin - reservedOf(descriptors)));

@@ -28,7 +28,8 @@ export async function startKVServer(
 ): Promise<KVServer> {
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
   for (const warning of warnings) options.log?.("warn", warning);
-  // The threads of the binary run main.ts, which the package lacks. Those of an embedded store do the same work.
+  // The default worker threads run main.ts, which is not in the npm package. Use the equivalent workers of the embedded
+  // store.
   const { workers } = envOf({});
   return KVServer.start(config, { ...options, env: { ...realEnv(), workers } });
 }

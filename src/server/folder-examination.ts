@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * The number of a batch (entries that were written together) that the log must contain. It comes from the file `admitted`.
-   * The batch was on the disk when that file was written, so a log that ends earlier has lost data.
+   * Writes to the Raft log are numbered. This is the number of the last one that the file `admitted` records as durable.
+   * A log that ends before it has lost data.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -134,9 +134,8 @@ class Examination {
   }
 
   /**
-   * Checks the files `boots` and `admitted`. `boots` lists all starts of this server. `admitted` says which process of each
-   * other node this server has accepted last, and how far the log of this server went. Only a member of a cluster must have
-   * these files.
+   * Verifies the files `boots` (this server's starts) and `admitted` (what it remembers of its peers), and sets
+   * `#batchMin`. Skipped for a server that is in no cluster yet, which need not have them.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -182,8 +181,8 @@ class Examination {
   }
 
   /**
-   * Reports a log that ends before the batch which it must contain. Does nothing when the log has other damage, because then
-   * its last batches may exist but be unreadable.
+   * Reports a truncated log: one that ends before the write `#batchMin`, which is known to have been durable. Skipped if
+   * the log has other damage, because that write may then exist but be unreadable.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;
@@ -247,9 +246,8 @@ class Examination {
   }
 
   /**
-   * Checks the first entry of the log. If this server helped to form the cluster, this entry must contain the members that
-   * the identity file names. While the cluster is being formed, the log may still be empty. If the server joined later, its
-   * identity file names no members, so the entry is not checked.
+   * On a server that helped to form the cluster, checks that the first log entry holds the same members as the file
+   * `identity`. The log may still be empty during formation. Also reports a log that is missing, or should not exist.
    */
   #checkBeginning(folder: string, identity: FolderIdentity, { log, firstEntry, findings }: LogCheck): void {
     if (identity.state !== "forming" && identity.state !== "formed" && identity.state !== "joined") {
@@ -267,8 +265,8 @@ class Examination {
         this.#find("CORRUPTION", folder, "no log", `the log of a member of cluster ${identity.clusterId}`);
       return;
     }
-    // A log that begins after `firstIndex` has dropped its first entries, because the store contains their effects.
-    // `#checkApplied` compares such a log with the store.
+    // Nothing to compare if the first entry was compacted away, or if the server joined later. `#checkApplied` still
+    // checks such a log against the store.
     const firstIndex = identity.origin === undefined ? 1 : restoredEntry.index + 1;
     if (log.firstIndex > firstIndex || identity.state === "joined") return;
     const isForming = identity.state === "forming" && log.lastIndex < firstIndex;
@@ -321,8 +319,8 @@ class Examination {
       );
       return;
     }
-    // A missing log is not reported here, because the checks of the log report it. A missing entry is not reported when the
-    // log is damaged, because the entry may exist but be unreadable.
+    // Avoid duplicate findings: `checkLog` reports a missing or damaged log, and in a damaged log the applied entry may
+    // exist but be unreadable.
     if (this.#log?.log === undefined || term === applied.term) return;
     if (term === undefined && this.#log.findings.length > 0) return;
     const { lastIndex } = this.#log.log;
@@ -378,7 +376,7 @@ function count(number: number, what: string): string {
   return `${number} ${what}${number === 1 ? "" : "s"}`;
 }
 
-/** Returns the first paths, and "..." when there are more. */
+/** Formats up to `namesShown` paths for a message, followed by "..." if there are more. */
 function list(paths: readonly string[]): string {
   const shown = paths.slice(0, namesShown).map((path) => `"${path}"`);
   return paths.length > namesShown ? `${shown.join(", ")}, ...` : shown.join(", ");

@@ -33,8 +33,9 @@ export interface FormReply {
   readonly state: FormationState;
   readonly clusterId: string;
   /**
-   * Whether the answering server accepts the request. It does so when both servers have the same list and the same backup.
-   * If the request proposes a cluster, the answering server must also have stored this cluster.
+   * Whether the answering server accepts the request. It does so when both servers have the same list of servers, and
+   * were restored from the same backup or from none. If the request proposes a cluster, the answering server must also
+   * have stored this cluster.
    */
   readonly accepted: boolean;
   /** Says why the request was not accepted. Empty when it was accepted. */
@@ -47,10 +48,7 @@ export interface FormReply {
 }
 
 const states: readonly FormationState[] = ["alone", "forming", "formed"];
-/**
- * A list of servers may have at most this many bytes, and so may a text. This is enough for a hundred servers with long
- * names.
- */
+/** The maximum size in bytes of the fields `servers` and `text`: enough for a hundred servers with long names. */
 const textBytesMax = 32_768;
 const checksumBytesMax = 64;
 

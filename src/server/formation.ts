@@ -23,10 +23,7 @@ export interface FormationOptions {
   readonly folder: string;
   readonly servers: readonly ListedServer[];
   readonly identity: Identity;
-  /**
-   * The highest level with which this server lets the new cluster begin. The level says which commands and formats the
-   * cluster may use (kv/DESIGN.md).
-   */
+  /** The highest feature level (kv/DESIGN.md) that this server allows for the new cluster. */
   readonly level: number;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
@@ -39,9 +36,9 @@ export interface FormationOptions {
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
 }
 
-/** After this many milliseconds, all servers are asked again. */
+/** Until the cluster is formed, the other servers are polled with a pause of this many milliseconds between rounds. */
 const askEveryMs = 200;
-/** Milliseconds to wait for an answer. */
+/** The timeout of one formation request to another server, in ms. */
 const askTimeoutMs = 1000;
 /** How many digits of a checksum are shown in a message. */
 const checksumDigitsShown = 12;
@@ -71,7 +68,7 @@ export class Formation {
   #isAsking = false;
   #isOver = false;
   #waitingFor = "";
-  /** Why servers have refused the connection. The key is the place of the server in the list. */
+  /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
 
   constructor(options: FormationOptions) {
@@ -100,7 +97,7 @@ export class Formation {
     for (const end of this.#ends.values()) void end.close();
   }
 
-  /** Answers the request of another server. */
+  /** Answers another server's request to form a cluster. If it proposes an acceptable cluster, stores that first. */
   answer(request: FormRequest): FormReply {
     const refusal = this.#accept(request);
     const { place, nodeId, state, clusterId } = this.#identity;
@@ -210,8 +207,8 @@ export class Formation {
   }
 
   /**
-   * Throws when `server` is forming a cluster that this server cannot join. The first server of the list cannot join any
-   * cluster, because it creates the cluster itself. Another server can join only while it knows no cluster yet.
+   * Throws if `server` is forming a cluster with another id than this server knows. The exception: this server has no
+   * cluster id yet and is not the first in the list, so the first server may still send it that id.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -348,7 +345,7 @@ function disagreementWith(
   request: FormRequest,
 ): string | undefined {
   const own = formatServers(servers);
-  // People read this text in the log of either server, so it does not say "this server".
+  // The error texts below may appear in the log of either server, so they name both instead of saying "this server".
   const address = servers[identity.place];
   const here = address === undefined ? `the server with "me" ${identity.place}` : formatServer(address);
   const there = `the server with "me" ${request.place}`;

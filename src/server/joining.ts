@@ -33,9 +33,9 @@ export interface JoiningOptions {
   readonly log: (line: string) => void;
 }
 
-/** Milliseconds between an answer and the next request. */
+/** The delay before an unsuccessful join request is retried, in ms. */
 const askEveryMs = 500;
-/** Milliseconds to wait for an answer. A change of the members needs a majority, and takes a few round trips. */
+/** The timeout of one join request, in ms. A change of the members needs a majority, and takes a few round trips. */
 const askTimeoutMs = 5_000;
 
 /**
@@ -46,7 +46,10 @@ export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<string>();
   #end: ClientEnd;
-  /** Addresses of members that an asked server has sent. They are asked, too, because the servers from `via` may be gone. */
+  /**
+   * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
+   * gone.
+   */
   #learned: readonly Address[] = [];
   /** The position of the last chosen server in the list of all known servers (see `#nextServer`). */
   #at = 0;
@@ -128,9 +131,8 @@ export class Joining {
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
     if (servers !== "") this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // While addresses change, a reply may name the asked server itself as the leader, although it does not lead. Then the
-    // next known server is asked. A reply may also name this node. Then this node asks itself. That does no harm, because
-    // its answer is handled like any other.
+    // While addresses change, a server that does not lead may name its own address as the leader's. Ignore that hint and
+    // try the next server. A hint that names this node is harmless, and is followed like any other.
     const asked = formatAddress(this.#end.address);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
@@ -139,10 +141,7 @@ export class Joining {
     this.#end = this.#endAt(next);
   }
 
-  /**
-   * Returns the next server to ask. The list contains the servers from `via`, then the learned ones. After the last server
-   * comes the first one again.
-   */
+  /** Returns the next server to send the join request to, cycling through `via` and `#learned`. */
   #nextServer(): Address {
     const own = formatAddress(this.#options.address);
     const known = new Map(this.#options.via().map((server) => [formatAddress(server), server]));

@@ -73,7 +73,7 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
  *     the end:       stop() after a request, #fail() after a fault --> #close() --> `stopped`
  */
 export class KVServer {
-  /** Resolves when the server has ended: with the fault that ended it, or with undefined after an orderly `stop`. */
+  /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
   readonly stopped: Promise<KvraftError | undefined>;
 
   readonly #config: ServerConfig;
@@ -127,7 +127,7 @@ export class KVServer {
     folder: DataFolder,
     lock: DiskLock,
   ) {
-    // `reload` changes the limits and the history. This is a copy, so that the object of the caller does not change.
+    // Copy the settings `limits` and `history`, because `reload` modifies them and the caller's object must not change.
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
     this.#level = level;
     this.#env = env;
@@ -166,7 +166,7 @@ export class KVServer {
   }
 
   /**
-   * Ends the server in order: transfers the leadership, stores the applied state, and sends the last replies. May be
+   * Shuts the server down cleanly: transfers the leadership, stores the applied state, and sends the last replies. May be
    * called again. If the store cannot be written, `stopped` resolves with the error. No data is lost then, because the
    * next start applies the log again.
    */
@@ -186,7 +186,7 @@ export class KVServer {
   }
 
   /**
-   * Changes the history and the limits while the server runs. Only the limits in `liveLimits` are changed. The others need a
+   * Applies new settings to the running server: `history`, and the `limits` named in `liveLimits`. The others need a
    * restart.
    */
   reload({ history, limits }: Pick<ServerConfig, "history" | "limits">): void {
@@ -231,8 +231,8 @@ export class KVServer {
       },
       accepted: this.#acceptedPeers,
     });
-    // These clients connected before this server belonged to a cluster. When they connect again, they get the cluster id and
-    // the members.
+    // Disconnect the clients that connected before this server was in a cluster. When they reconnect, the handshake gives
+    // them the cluster id and the members.
     this.#ports.closeWhere("client", () => true, "the server is a member of a cluster now");
   }
 
@@ -260,7 +260,7 @@ export class KVServer {
       folder: this.#config.dataDir,
       servers: this.#config.servers,
       identity: this.#folder.identity,
-      // A new cluster begins with the highest level that all its servers tell here.
+      // Each founding server offers a feature level, and the new cluster begins with the lowest offer.
       level: Math.min(this.#level, this.#config.levelMax ?? this.#level),
       newId: () => newId(this.#env),
       log: (line) => this.#log("info", line),
@@ -333,7 +333,10 @@ export class KVServer {
     return { ...welcome, isMember };
   }
 
-  /** Counts a connection of a peer. Returns a text when there is no room for the connection, otherwise undefined. */
+  /**
+   * Registers a peer's new connection with the connection limits. Returns the reason if it must be refused, else
+   * undefined.
+   */
   #admit(
     connection: Connection<ConnectionInfo>,
     hello: Hello,
@@ -393,8 +396,8 @@ export class KVServer {
   }
 
   /**
-   * Passes a frame to the code that handles it. Throws DecodeError when the purpose of the connection does not allow the
-   * frame.
+   * Dispatches a received frame. Throws DecodeError if this kind of connection may not carry it, for example a Raft
+   * message from a client.
    */
   #frame(connection: Connection<ConnectionInfo>, frame: Frame): void {
     if (this.#ignoresFrames) return;
@@ -450,7 +453,7 @@ export class KVServer {
 
   // ---- The end ----
 
-  /** Ends the server when its data folder was removed or replaced. */
+  /** Checks periodically whether the data folder was removed or replaced, and stops the server if so. */
   #watchFolder(): void {
     this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
       const gone = this.#folder.whyGone;
@@ -459,7 +462,7 @@ export class KVServer {
     });
   }
 
-  /** Ends the server after a fault. Nothing more is written to the data folder. */
+  /** Stops the server after a fatal error. Nothing more is written to the data folder. */
   #fail(error: KvraftError): void {
     if (this.#ignoresFrames) return;
     this.#isStopping = true;
@@ -471,7 +474,9 @@ export class KVServer {
     void this.#close(error);
   }
 
-  /** Stores the applied state and ends the node. Returns an error when the state could not be stored. */
+  /**
+   * Stops the node and flushes its applied state to disk. Returns an error if the flush fails or the data folder is gone.
+   */
   #stopNode(): KvraftError | undefined {
     try {
       const gone = this.#folder.whyGone;

@@ -132,16 +132,13 @@ export class Node {
     this.#requests.handle(connection, frame);
   }
 
-  /**
-   * Stores the applied state and ends the node. Throws a KvraftError when the state cannot be stored, but ends the node also
-   * then.
-   */
+  /** Stops the node and flushes its applied state to disk. Throws a KvraftError if the flush fails, but stops anyway. */
   stop(): void {
     this.#halt();
     this.replica.stop();
   }
 
-  /** Ends the node after a fault, without writing anything. */
+  /** Stops the node after a fatal error, without writing anything. */
   abandon(): void {
     this.#halt();
     this.replica.abandon();
@@ -157,8 +154,8 @@ export class Node {
   }
 
   /**
-   * Returns the functions that the replica calls. They use fields that the constructor of this node sets, so the replica
-   * calls them only after the constructor has returned.
+   * Returns the callbacks for `Replica`. They use fields that are set later in this class's constructor, so they must not
+   * be called before it returns.
    */
   #services(): ReplicaServices {
     const heldIndex = () => this.#snapshotRequests.heldIndex;
@@ -190,12 +187,7 @@ export class Node {
     this.#memberRequests.lostLeadership();
   }
 
-  /**
-   * Does the periodic work: checks the deadlines of requests and snapshots, the clocks that the members share
-   * (replica/cluster-time.ts), the level of the cluster (which commands and formats it may use), and how much of the past
-   * is kept (replica/history). Also decides which process of each other node is accepted, because a second process may
-   * run with a copy of the node's data folder.
-   */
+  /** Runs the periodic work of each part of the node, such as timing out requests, and repeats every `expireEveryMs`. */
   #expire(): void {
     this.replica.time.check();
     this.replica.level.check();

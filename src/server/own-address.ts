@@ -41,8 +41,8 @@ export class OwnAddress {
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The addresses of the members that the last warning named. A warning is logged when the configuration lists other servers
-   * than the members. The same warning is not logged twice in a row.
+   * The member addresses in the last warning that the configured servers differ from the members. Used to avoid repeating
+   * it.
    */
   #loggedMembers = "";
 
@@ -59,8 +59,8 @@ export class OwnAddress {
     const { nodeId, join } = this.#options;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // A node without a list of members normally waits until the leader connects and sends the log. But no node connects if
-    // this node was removed, or if all members have new addresses. So this node asks the servers that it knows.
+    // A node that knows no members yet normally waits for the leader to send it the log. That never happens if it was
+    // removed, or if all members have moved. So it also sends a join request to the servers that it knows.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);

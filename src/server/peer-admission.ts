@@ -20,14 +20,14 @@ export interface Applicant {
  * Limits the connections of peers. Any process can claim to be a peer, so without a limit one process could use up the
  * connections that members and clients need.
  *
- * When a node has too many connections, its oldest one is closed. The newest ones stay, because a member opens a new
- * connection when an old one does not answer. Processes that are not admitted are counted separately, for example a process
- * with a copy of the data folder. So they cannot close the connections of the admitted process.
+ * When a node has too many connections, its oldest is closed, because a member opens a new one when an old one hangs.
+ * Processes that have not passed the checks in replica/boots/admission.ts have a separate quota, so that a server on a
+ * copied data folder cannot evict the connections of the real member.
  */
 export class PeerAdmission {
   /**
-   * The connections of each group, the oldest first. When they were opened, all connections of a group had the same node id,
-   * the same purpose, and the same value of `isAdmitted`.
+   * Incoming peer connections, oldest first, grouped by node id, kind (control or bulk), and `Applicant.isAdmitted` at
+   * the time of connecting. Each group has its own limit.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();
@@ -35,7 +35,10 @@ export class PeerAdmission {
   readonly #unknown = new Set<Connection<ConnectionInfo>>();
   #formCount = 0;
 
-  /** Counts the connection. Returns a text that says why there is no room for it. Returns undefined when there is room. */
+  /**
+   * Registers a peer's new connection, and closes that peer's oldest one if it now has too many. Returns the reason if
+   * the new connection must be refused, else undefined.
+   */
   admit(
     connection: Connection<ConnectionInfo>,
     applicant: Applicant,
@@ -61,7 +64,7 @@ export class PeerAdmission {
     return undefined;
   }
 
-  /** Removes a closed connection from all counts. */
+  /** Unregisters a closed connection, which frees its place in the connection limits. */
   gone(connection: Connection<ConnectionInfo>): void {
     if (connection.context?.purpose === "form") this.#formCount--;
     this.#unknown.delete(connection);

@@ -1,13 +1,13 @@
 /** Limits of a server that cannot be configured. */
 
 /**
- * The maximum number of connections that one node may have for one purpose. Usually there is one. After a fault there may
- * be three: one that does not answer, one that is closing, and a new one.
+ * One peer may have at most this many connections of each kind (control or bulk) to this server. Usually it has one.
+ * After a network fault it may have three: one that hangs, one that is closing, and a new one.
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * The maximum number for a process that this server has not accepted. Such a process may be a new start of the node, or
- * it may use a copy of the node's data folder.
+ * The limit on a peer's incoming connections of each kind (control or bulk) until its process has passed the checks in
+ * replica/boots/admission.ts. Such a process has just restarted, or runs on a copied data folder.
  */
 export const unadmittedConnectionsMax = 2;
 /**
@@ -29,6 +29,9 @@ export const formConnectionsMax = 16;
  */
 export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;
-/** The same limits for the input of peers. Peers need limits, too, because any process can claim to be a peer. */
+/**
+ * The time and the bytes that a server may spend on reading input from peers in one turn of the event loop. Peers are
+ * limited like clients, because any process can claim to be a peer.
+ */
 export const peerTurnMs = 4;
 export const peerTurnBytesMax = 8 * 1024 * 1024;

@@ -33,7 +33,7 @@ export class ServerPorts {
   readonly #options: ServerPortsOptions;
   readonly #owner: ListenerOwner<ConnectionInfo>;
   readonly #listeners: readonly Listener<ConnectionInfo>[];
-  /** The last problem with the descriptors that was logged. */
+  /** The last warning about too few file descriptors. Used to avoid logging it twice in a row. */
   #loggedProblem = "";
 
   /** Throws when the server cannot listen on one of its ports. Then it listens on none of them. */
