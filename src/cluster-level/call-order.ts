@@ -1,31 +1,33 @@
 /**
- * Keeps the order that Level promises: a read does not see a write that the program has called after it.
+ * Enforces Level's guarantee that a read does not see a write issued after it, even if the read was not awaited.
  *
- * The client alone does not promise this. It sends reads and writes independently, and repeats a read after a failure. So
- * here a write waits until all earlier reads of the present state have ended. Writes keep their order and do not wait for
- * each other. Reads never wait.
+ * In `KVClient`, a write can overtake an earlier read, for example when the read is retried. This class therefore delays
+ * each write until all earlier reads have settled, except reads from snapshots. Writes are sent in order, without waiting
+ * for each other. Reads are never delayed.
  */
 export class CallOrder {
   #readsEnded: Promise<void> = Promise.resolve();
   #callsEnded: Promise<void> = Promise.resolve();
 
-  /** Resolves when all calls that have begun until now have ended. Never rejects. */
+  /** Resolves when all reads and writes registered so far have settled. Never rejects. */
   get ended(): Promise<void> {
     return this.#callsEnded;
   }
 
-  /** Notes a running read of the present state, and returns it. */
+  /** Registers a pending read of the latest data, so that later writes wait for it. Returns the same promise. */
   read<T>(read: Promise<T>): Promise<T> {
     this.#readsEnded = endOfBoth(this.#readsEnded, read);
     return this.other(read);
   }
 
-  /** Calls `send` when all earlier reads have ended, and returns its result. */
+  /** Starts a write by calling `send` once all earlier reads have settled. Returns the result of `send`. */
   write<T>(send: () => Promise<T>): Promise<T> {
     return this.other(this.#readsEnded.then(send));
   }
 
-  /** Notes a running call that no write has to wait for, and returns it. */
+  /**
+   * Registers a pending call, such as a snapshot read, that delays `ended` but not later writes. Returns the same promise.
+   */
   other<T>(call: Promise<T>): Promise<T> {
     this.#callsEnded = endOfBoth(this.#callsEnded, call);
     return call;

@@ -5,13 +5,16 @@ import { asBuffer, type KeySpace } from "./key-space.ts";
 import { throwForLevel } from "./level-error.ts";
 import type { RangeCursor } from "./range-cursor.ts";
 
-/** A cursor, and the revision that is held for it. `held` is undefined when the cursor reads a snapshot. */
+/**
+ * A cursor, and the handle that protects its revision from compaction. `held` is undefined when the cursor reads from an
+ * explicit snapshot, which has its own handle.
+ */
 export interface OpenCursor {
   readonly cursor: RangeCursor;
   readonly held: HeldRevision | undefined;
 }
 
-/** An iterator of Level. abstract-level makes the iterators of only keys and of only values from it. */
+/** Implements `db.iterator()` on a `RangeCursor`. abstract-level derives `db.keys()` and `db.values()` from it. */
 export class ClusterIterator extends AbstractIterator<object, Buffer, Buffer> {
   readonly #space: KeySpace;
   readonly #open: OpenCursor;

@@ -34,7 +34,7 @@ import { RangeCursor } from "./range-cursor.ts";
 
 export type { ClusterSnapshot };
 
-/** `timeoutMs` and `clusterId` apply to the client that the database makes for a URL. */
+/** The options of `KvraftClusterLevel`. `timeoutMs` and `clusterId` apply only when it is given a URL, not a client. */
 export interface ClusterLevelOptions<Key = string, Value = string>
   extends AbstractDatabaseOptions<Key, Value>,
     KVClientOptions {
@@ -48,7 +48,7 @@ interface LevelRead {
 
 interface LevelRange extends LevelRead, Bounds {
   readonly reverse: boolean;
-  /** -1 stands for no limit. */
+  /** The maximum number of entries, or -1 for no limit. */
   readonly limit: number;
   readonly values?: boolean;
   readonly signal?: AbortSignal;
@@ -74,7 +74,7 @@ const manifest = {
  *
  * - A write resolves when a majority of the servers has synced it. It is applied once, also when the leader changes.
  * - A batch is one transaction, with at most 10,000 operations and 16 MiB.
- * - A read sees every write that was acknowledged before it, and no write that this database gets after it.
+ * - A read sees every write that was acknowledged before it, and no write issued later on this instance.
  * - The servers keep the state of an open snapshot or iterator for 10 minutes. Later a read may fail with `ErrCompacted`.
  * - Other failures are a KVError with the code `LEVEL_CONNECTION_LOST` or `LEVEL_REMOTE_ERROR`, and with an `outcome`.
  */
@@ -83,7 +83,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   Key,
   Value
 > {
-  /** With the inherited type, TypeScript would refuse this class where a package wants an AbstractLevel. */
+  /** Redeclared with a looser type. With the inherited one, this class would not be assignable to `AbstractLevel`. */
   // biome-ignore lint/suspicious/noExplicitAny: no other type fits both this class and its base class.
   declare hooks: AbstractDatabaseHooks<any>;
   readonly #cluster: string | KVClient;
@@ -99,7 +99,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
    * them closes it. Throws TypeError when `cluster` or the prefix is not valid.
    */
   constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
-    // The checks come first, because the constructor of abstract-level schedules the call of `_open`.
+    // Validate before `super()`: it schedules `_open`, which would run even if this constructor threw afterwards.
     if (typeof cluster === "string") checkServers(cluster);
     else if (!(cluster instanceof KVClient))
       throw new TypeError(
@@ -118,7 +118,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     return super.snapshot(options) as ClusterSnapshot;
   }
 
-  /** Reads once, so that `open` fails when the cluster does not answer. */
+  /** Sets up the client and makes one test read, so that `open` fails when the cluster does not answer. */
   protected async _open(): Promise<void> {
     this.#client =
       typeof this.#cluster === "string" ? makeKVClient(this.#cluster, this.#options) : this.#cluster;
@@ -197,7 +197,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     return result.catch(throwForLevel);
   }
 
-  /** `send` runs later, so it must use copies of the program's buffers. */
+  /** Calls `send` after all earlier reads have settled. The user may reuse buffers meanwhile, so `send` must use copies. */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);
   }

@@ -1,7 +1,7 @@
 import { AbstractSnapshot } from "abstract-level";
 import type { HeldRevision } from "./held-revision.ts";
 
-/** The types of abstract-level lack the argument of this constructor. */
+/** `AbstractSnapshot` with a corrected type: the typings of abstract-level omit the constructor's `options` parameter. */
 const Snapshot: new (options: object) => AbstractSnapshot = AbstractSnapshot;
 
 /** The state of the cluster at one revision. */
@@ -14,8 +14,8 @@ export class ClusterSnapshot extends Snapshot {
   }
 
   /**
-   * The revision of the snapshot. Until this promise resolves, writes of other programs may still become a part of the
-   * snapshot. Later writes through the same database never do.
+   * The cluster revision that this snapshot reads. It is fetched asynchronously, so it may include writes that other
+   * clients make before this promise resolves. It never includes writes issued on this database after `snapshot()`.
    */
   get revision(): Promise<number> {
     return this.#held.revision;

@@ -3,16 +3,21 @@ import { KVError } from "../client/kv-error.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 
 /**
- * The servers keep a revision for about a minute after each read of it, and a new leader waits half a minute for such
- * reads. So a held revision is read again after this time, in ms.
+ * The interval, in ms, of the dummy reads that protect a revision from compaction. The servers keep a revision for about a
+ * minute after each read of it, but only for half a minute after a change of leader.
  */
 const renewalMs = 10_000;
-/** A revision is held for at most this time, in ms. So an iterator that nobody closes does not cause work for ever. */
+/**
+ * The longest time, in ms, that a revision is protected from compaction, in case an iterator or snapshot is never closed.
+ */
 const heldMsMax = 600_000;
 
-/** Finds the present revision of the cluster, and makes the servers keep it until `release`. */
+/**
+ * Fetches the cluster's current revision for a snapshot or an iterator. Protects it from compaction by reading at that
+ * revision periodically, until `release` or for at most `heldMsMax`.
+ */
 export class HeldRevision {
-  /** Rejects with a KVError when the cluster does not answer. */
+  /** The cluster's revision, fetched by the constructor. Rejects with a KVError when the cluster does not answer. */
   readonly revision: Promise<number>;
   readonly #client: KVClient;
   readonly #clock: Clock;
@@ -43,7 +48,7 @@ export class HeldRevision {
     try {
       await this.#client.count({ ...noKeys, revision: await this.revision, timeoutMs: renewalMs });
     } catch (error) {
-      // The program learns of a lasting failure at its next read.
+      // Stop renewing after a permanent error. It is not reported here, because the user's next read will fail, too.
       if (error instanceof KVError && ["Closed", "ErrCompacted"].includes(error.code)) this.release();
     }
   }

@@ -11,7 +11,7 @@ export interface ClusterRange extends GivenRange {
   readonly end?: Bytes;
 }
 
-/** Translates between the keys of one database and those of the cluster, which begin with the prefix of the database. */
+/** Converts between the keys that a Level user sees and the keys stored in the cluster, by adding or removing a prefix. */
 export class KeySpace {
   readonly #prefix: Bytes;
 
@@ -19,7 +19,7 @@ export class KeySpace {
     this.#prefix = prefix;
   }
 
-  /** The result is a copy, so the program may change `levelKey` afterwards. */
+  /** Prepends the database's prefix. The result is a copy, so the caller may modify `levelKey` afterwards. */
   clusterKey(levelKey: Bytes): Bytes {
     return Buffer.concat([this.#prefix, levelKey]);
   }

@@ -1,8 +1,8 @@
 import { KVError } from "../client/kv-error.ts";
 
 /**
- * Throws an error of the client with the code that Level has for it. The new error keeps `outcome`, and its `cause` is the
- * error of the client. `ErrCompacted` stays as it is, because Level has no code for a snapshot that is too old.
+ * Rethrows a KVError with the matching `LEVEL_*` code, the same `outcome`, and the original as `cause`. Other errors are
+ * rethrown unchanged, and so is `ErrCompacted`, because Level has no code for a snapshot that is too old.
  */
 export function throwForLevel(error: unknown): never {
   if (!(error instanceof KVError) || error.code === "ErrCompacted") throw error;

@@ -3,26 +3,28 @@ import type { Bytes } from "../lib/bytes.ts";
 import { type ClusterRange, contains, keyAfter } from "./key-space.ts";
 
 /**
- * After its start and after each seek, a cursor asks for only this many rows, because many programs need only a few. Each
- * further scan asks for `scanGrowth` times as many.
+ * How many rows a cursor prefetches in its first scan, and again after each seek. The number is small because many callers
+ * read only a few rows. Each further scan fetches `scanGrowth` times as many.
  */
 const firstScanRows = 32;
 const scanGrowth = 16;
-/** `take` returns early when its rows have this many bytes. So a stream of large values needs little memory. */
+/** `take` stops collecting rows once they total this many bytes. This bounds memory use when values are large. */
 const takenBytesMax = 1024 * 1024;
 
 export interface CursorOptions extends Pick<ScanOptions, "reverse" | "keysOnly" | "signal"> {
   readonly range: ClusterRange;
   readonly revision: Promise<number>;
-  /** The largest number of rows in all. May be Infinity. */
+  /** The maximum number of rows that the cursor returns over its lifetime. May be Infinity. */
   readonly limit: number;
 }
 
-/** A position in a range of keys at one revision. The servers know nothing about it, so it outlives their failures. */
+/**
+ * Iterates over a key range at a fixed revision. The position is kept only in the client, so it survives server failures.
+ */
 export class RangeCursor {
   readonly #client: KVClient;
   readonly #options: CursorOptions;
-  /** The keys that were not taken yet. Undefined at the end. */
+  /** The part of the range that `take` has not returned yet. Undefined when the cursor is exhausted. */
   #rest: ClusterRange | undefined;
   #rowsLeft: number;
   #nextScanRows = firstScanRows;
@@ -35,7 +37,7 @@ export class RangeCursor {
     this.#rowsLeft = options.limit;
   }
 
-  /** Returns up to `count` rows, and none only at the end. A call that rejects does not move the cursor. */
+  /** Returns the next rows, at most `count`. An empty result means that none are left. A failed call does not advance. */
   async take(count: number): Promise<ScannedRecord[]> {
     const rest = this.#rest;
     if (rest === undefined || this.#rowsLeft === 0) return [];
@@ -60,12 +62,12 @@ export class RangeCursor {
     if (scan.rowsLeft === 0) this.endScan();
     this.#rowsLeft -= taken.length;
     const last = taken.at(-1)?.key;
-    // The bound is a copy, because the program may change the key that it gets.
+    // Continue after the last returned key. Copy that key, because the caller may modify the rows that it receives.
     this.#rest = last && this.#from(this.#options.reverse ? last.slice() : keyAfter(last));
     return taken;
   }
 
-  /** Goes to `key`, or to the next key in the direction of the cursor. A key outside of the range leads to the end. */
+  /** Moves to `key`, or if it does not exist, to the next key in scan order. A key outside the range exhausts the cursor. */
   seek(key: Bytes): void {
     const { range, reverse } = this.#options;
     this.endScan();
@@ -73,7 +75,7 @@ export class RangeCursor {
     this.#rest = contains(range, key) ? this.#from(reverse ? keyAfter(key) : key) : undefined;
   }
 
-  /** Drops the rows that were read ahead, and ends the request for more. */
+  /** Cancels the current scan and discards its prefetched rows. The cursor keeps its position. */
   endScan(): void {
     void this.#scan?.rows.return?.();
     this.#scan = undefined;
