@@ -10,14 +10,14 @@ import { Upkeep } from "./leveldb/upkeep/upkeep.ts";
 if (isWorker()) serveWorker((env, send) => new Upkeep(env, send));
 else runProgram();
 
-/** Ends the process when all output has left it. */
+/** Exits the process after stdout and stderr have been flushed. */
 function endWhenWritten(): void {
   process.stderr.write("", () => process.stdout.write("", () => process.exit()));
 }
 
 /** Runs the command line, and ends the process with its exit status. */
 function runProgram(): void {
-  /** Undefined while the command runs. */
+  /** The exit status of the command. Undefined while it still runs. */
   let status: number | undefined;
   let isOutputLost = false;
 
@@ -37,7 +37,7 @@ function runProgram(): void {
   void runCommandLine(processContext(), processArguments(process.argv.slice(2))).then((result) => {
     status = result;
     process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;
-    // An interrupted import may still wait for stdin, and would keep the process alive.
+    // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
     if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
   });
 }

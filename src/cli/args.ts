@@ -5,7 +5,7 @@ import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
 
-/** The flags that every command takes. They may stand before or after the name of the command. */
+/** The flags that every command takes. They may come before or after the name of the command. */
 export const globalFlags: readonly Flag[] = [
   {
     name: "config",
@@ -39,8 +39,8 @@ export type Parsed<Command extends Syntax> =
   | { readonly kind: "nothing" };
 
 /**
- * Parses a command line. `general` are the flags that all of its commands take. Throws a UsageError that tells the user
- * how to correct the line.
+ * Parses `args` as a call of one of `commands`. `general` lists the flags that every command accepts. Throws a UsageError
+ * that tells the user how to correct the line.
  */
 export function parseCommandLine<Command extends Syntax>(
   args: readonly string[],
@@ -93,21 +93,21 @@ export function findTopic<Command extends Syntax>(
   throw usageError(`Unknown command ${JSON.stringify(name)}${hint}`, group);
 }
 
-/** Whether the topic is a group: the commands that share a first word, such as `member`. */
+/** Whether `topic` is a group of commands with the same first word, such as `member`, rather than a single command. */
 export function isGroup<Command extends Syntax>(
   topic: Command | readonly Command[],
 ): topic is readonly Command[] {
   return Array.isArray(topic);
 }
 
-/** Returns how many of the `words` are the command's name or an alias: 2 for `member list`, 0 for another command. */
+/** If `words` begins with the command's name or alias, returns its number of words (2 for `member list`). Otherwise 0. */
 function wordsOf(command: Syntax, words: readonly string[]): number {
   const isNamed = (name: string) => name.split(" ").every((word, at) => words[at] === word);
   const name = [command.name, ...(command.aliases ?? [])].find(isNamed);
   return name === undefined ? 0 : name.split(" ").length;
 }
 
-/** Returns the commands of a group. Example: `member list` is in the group `member`. */
+/** Returns the two-word commands that begin with `first`. For `member`: `member list`, `member add` and so on. */
 function groupOf<Command extends Syntax>(first: string, commands: readonly Command[]): Command[] {
   return commands.filter((command) => command.name.startsWith(`${first} `));
 }
@@ -122,10 +122,10 @@ function missingWord([first]: readonly string[], group: readonly Syntax[]): Usag
   return usageError(`"${first}" needs a second word, one of: ${words.join(", ")}`, group);
 }
 
-/** The command line cannot be understood. Below the problem, the message shows how to call the command. */
+/** The error for an invalid command line. Its message has the problem, a usage line, and the command that prints help. */
 export class UsageError extends KvraftError {
   readonly problem: string;
-  /** How to write the command, without the name of the program. Undefined when the command is not known. */
+  /** The usage line without `kvraft`, such as `ttl <key>`. Undefined when the command is not known. */
   readonly usage: string | undefined;
 
   constructor(problem: string, topic: Syntax | readonly Syntax[] | undefined) {
@@ -151,7 +151,7 @@ function howToCall(topic: Syntax | readonly Syntax[] | undefined): {
   return { usage: `${first} <command> [arguments]`, help: `help ${first}` };
 }
 
-/** How to write a command, without the name of the program. */
+/** Returns the usage line of a command without `kvraft`, such as `ttl <key>`. */
 export function usageOf(command: Syntax): string {
   return `${command.name} ${command.usage}`.trim();
 }
@@ -169,7 +169,7 @@ interface GivenFlag {
  * even when that argument begins with "-". The command is not known yet, so a flag is looked up among the flags of all
  * commands. Therefore a flag must not be a switch (a flag without a value) in one command and take a value in another.
  *
- * An argument such as -5 is a number and no flag. `beforeDashes` is the number of positionals before `--`.
+ * An argument such as -5 is a positional, not a flag. `beforeDashes` is the number of positionals before `--`.
  * `flagProgram` is the rest of the line after a flag with `takesProgram`.
  */
 function tokenize(
@@ -209,7 +209,7 @@ function tokenize(
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\d/.test(args[token.index]!)) {
-      // `parseArgs` makes one token of each digit.
+      // A negative number. `parseArgs` splits -12 into the flags -1 and -2, so add the argument only once.
       if (numberAt !== token.index) positionals.push(args[token.index]!);
       numberAt = token.index;
     } else if (token.kind === "option")
@@ -244,8 +244,8 @@ function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | u
 }
 
 /**
- * Throws a UsageError when the argument is not valid UTF-8. Only keys and values may be any bytes. The runtime
- * replaces invalid bytes, so the name of a file, for example, would become another name.
+ * Throws a UsageError when the argument is not valid UTF-8. The runtime replaces invalid bytes, so a file name with such
+ * bytes would refer to the wrong file. Keys and values are not checked, because they may be any bytes.
  */
 export function checkText(argument: string, command: Syntax | undefined): void {
   if (argument.isWellFormed()) return;

@@ -28,8 +28,8 @@ export function processArguments(args: readonly string[]): string[] {
 }
 
 /**
- * Does the work of `processArguments`. `line` has the original bytes of the arguments: the whole command line, with a
- * zero byte after each argument. It is undefined when the system does not provide the command line.
+ * Like `processArguments`, but takes the raw command line as `line`: all arguments, each followed by a zero byte. `line`
+ * is undefined when the operating system does not provide it.
  */
 export function exactArguments(args: readonly string[], line: Bytes | undefined): string[] {
   const given = line === undefined ? [] : splitLine(line).slice(-args.length);

@@ -7,7 +7,7 @@ const startProblems: Readonly<Record<string, string>> = {
   ENOEXEC: "it is not a program; a script needs a first line such as #!/bin/sh",
 };
 
-/** Tells why another program did not start. Returns the exit status that a shell has for this error. */
+/** Prints why a child process could not be started. Returns 127 if the program was not found, else 126, like a shell. */
 export function cannotStart(stderr: Output, program: string, error: unknown): number {
   const code = error instanceof Error && "code" in error ? String(error.code) : "";
   if (code === "ENOENT") return notFound(stderr, program);

@@ -42,7 +42,7 @@ export const keyCommands: readonly Command[] = [
   importCommand,
 ];
 
-/** The commands for keys that end by themselves. */
+/** The commands for key expiry (TTL) and leases. */
 export const lifetimeCommands: readonly Command[] = [
   expireCommand,
   persistCommand,
@@ -65,5 +65,5 @@ export const clusterCommands: readonly Command[] = [
   leaderTransferCommand,
 ];
 
-/** All commands that only need a client. The prompt of `repl` and `dev` has them, too. */
+/** The commands that are also available at the interactive prompt of `repl` and `dev`. */
 export const clientCommands: readonly Command[] = [...keyCommands, ...lifetimeCommands, ...clusterCommands];

@@ -6,12 +6,12 @@ export function alignColumns(rows: readonly (readonly string[])[]): string {
   return rows.map((row) => `${lineOf(row).trimEnd()}\n`).join("");
 }
 
-/** The text of a cell. An unknown value is shown as "-". */
+/** Formats a value for a table cell. A missing or empty value becomes "-". */
 export function cellOf(value: string | number | undefined): string {
   return value === undefined || value === "" ? "-" : String(value);
 }
 
-/** The lines of a list in help: a name and its description, indented by two spaces. */
+/** Formats names and their descriptions as two aligned, indented columns for a help text. */
 export function helpList(rows: readonly (readonly [name: string, description: string])[]): string[] {
   const width = Math.max(0, ...rows.map(([name]) => name.length));
   return rows.map(([name, description]) => `  ${name.padEnd(width)}  ${description}`.trimEnd());

@@ -15,9 +15,9 @@ import type { InterruptStatus } from "./exit-status.ts";
  */
 export interface Context {
   readonly stdin: Input;
-  /** For results only. */
+  /** Receives only the results of a command, so that scripts can parse them. */
   readonly stdout: Output;
-  /** For everything else: errors, notes and progress. */
+  /** Receives errors, notes and progress. */
   readonly stderr: Output;
   readonly environment: Environment;
   /** The user's home folder. Below it are the user's configuration file and the history of the interactive prompt. */
@@ -37,11 +37,11 @@ export interface Context {
   /** Asks the person at the terminal a question, and returns the answer. Call this only when stdin is a terminal. */
   ask(question: string): Promise<string>;
   /**
-   * Calls `stop` instead of ending the program, when the user presses Ctrl-C or a signal asks the program to end. `stop`
-   * gets the exit status that the command must return. Call the returned function when the command needs this no longer.
+   * Registers `stop` as the handler of Ctrl-C and SIGTERM, which then do not exit the process. `stop` receives the exit
+   * status for the signal (130 or 143). Returns a function that removes the handler.
    */
   onInterrupt(stop: (status: InterruptStatus) => void): () => void;
-  /** Only for a command that was entered at the prompt of `repl` or `dev`. */
+  /** Set only when the command runs at the prompt of `repl` or `dev`. */
   readonly prompt?: PromptContext;
 }
 
@@ -51,9 +51,9 @@ export interface OpenFile {
   readonly chunks: Iterable<Bytes>;
 }
 
-/** What a command needs to know when it runs at the prompt. */
+/** Additional context for a command that runs at the prompt of `repl` or `dev`. */
 export interface PromptContext {
-  /** Whether a person has entered the command. Otherwise it comes from a script, and stdout has only values. */
+  /** True when the command was typed at a terminal. False for a piped script, which gets no confirmations such as "OK". */
   readonly isForPeople: boolean;
   /** The client that all commands of the prompt share. */
   readonly client: Client;
@@ -126,9 +126,8 @@ export interface Output {
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
   /**
-   * Writes the data, and resolves when all of it has left this process. So a command that prints more than fits into
-   * memory can wait for its reader. Resolves with false when the output takes no more data, for example because the
-   * reader has closed the pipe. `data` must not change until then.
+   * Like `write`, with backpressure: resolves with true when `data` has been flushed, and with false when the write
+   * failed, for example because the reader closed the pipe. Do not modify `data` before the promise resolves.
    */
   send(data: Bytes): Promise<boolean>;
 }
@@ -147,18 +146,18 @@ export interface Flag {
   readonly summary: string;
   /** Whether the value of the flag may be any bytes. Otherwise the value must be text. */
   readonly takesBytes?: true;
-  /** Whether the rest of the command line is another program and its arguments. */
+  /** Whether everything after this flag is a program to run and its arguments, as with `watch --exec`. */
   readonly takesProgram?: true;
   /** Help does not show this flag. It is for programs that start kvraft, such as `kvraft dev`, and not for people. */
   readonly isHidden?: true;
 }
 
-/** What the parser has to know of a command. */
+/** The name, arguments and flags of a command: everything that `parseCommandLine` needs. */
 export interface Syntax {
   /** One word or two, as in `member list`. */
   readonly name: string;
   readonly aliases?: readonly string[];
-  /** What this command is called in other databases. These words do not run it, but their error message names it. */
+  /** Names of this command in other tools, such as `set` for `put`. Typing one gives the error "did you mean ...?". */
   readonly foreignNames?: readonly string[];
   /** The arguments as help shows them: `<key> [value]`. */
   readonly usage: string;
@@ -166,7 +165,7 @@ export interface Syntax {
   readonly argumentsMax: number;
   /** Whether the arguments are keys and values, which may be any bytes. Otherwise the arguments must be text. */
   readonly takesBytes?: true;
-  /** Whether the arguments after `--` are another program and its arguments. They do not count as arguments here. */
+  /** Whether the words after `--` are a program to run and its arguments. `argumentsMin` and `argumentsMax` exclude them. */
   readonly runsProgram?: true;
   readonly flags: readonly Flag[];
 }
@@ -174,7 +173,7 @@ export interface Syntax {
 /** One command: its name, its flags, its help, and the function that runs it. */
 export interface Command extends Syntax {
   readonly summary: string;
-  /** How many arguments are keys. At the prompt, Tab completes them. */
+  /** How many of the first arguments are database keys. At the interactive prompt, Tab completes these arguments. */
   readonly keyArguments?: number;
   /** The text of help below the summary, in lines of at most 120 columns. */
   readonly details?: string;
@@ -187,7 +186,7 @@ export interface Command extends Syntax {
 export interface Call {
   readonly settings: Settings;
   readonly positionals: readonly string[];
-  /** Another program and its arguments: see `runsProgram` of a command, and `takesProgram` of a flag. */
+  /** The program to run as a child process, and its arguments: the words after `lock NAME --` or `watch --exec`. */
   readonly program?: readonly string[];
   /**
    * The flags that the user gave, by their names. The flags that every command takes are in `settings` instead. A flag

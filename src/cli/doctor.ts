@@ -33,17 +33,14 @@ export const doctorCommand: Command = {
   },
 };
 
-/**
- * Removes slashes at the end of the folder's name. The output shows paths of files in this folder, and they would have
- * two slashes in a row.
- */
+/** Returns the folder argument without trailing slashes, so that printed file paths contain no "//". Throws if empty. */
 function folderOf(argument: string): string {
   if (argument === "")
     throw new KvraftError("USAGE", 'Cannot check "": wanted the path of a data folder, like data/server1');
   return argument.replace(/(?<=.)\/+$/, "");
 }
 
-/** Examines the folder, and shows the progress at a terminal. */
+/** Checks a data folder for damage. Shows a progress line if stderr is a terminal. */
 async function examine(folder: string, stderr: Output): Promise<Diagnosis> {
   const { BunDisk } = await import("../env/bun-disk.ts");
   const { SqliteTables } = await import("../env/sqlite-tables.ts");
@@ -85,8 +82,7 @@ function summaryOf({ identity, log, store }: Diagnosis): string[] {
   const lines: string[] = [];
   if (identity !== undefined) lines.push(`identity: ${identityText(identity)}`);
   if (log !== undefined) {
-    // Users compare this line for several data folders, to find the newest log. That is the log with the highest term.
-    // If the terms are equal, it is the log with the highest last entry.
+    // Print the last term and index: operators compare them between data folders to find the most up-to-date Raft log.
     const { firstIndex, lastIndex, lastTerm, segments, bytes } = log;
     const entries =
       lastIndex < firstIndex ? `no entries after ${lastIndex}` : `entries ${firstIndex} to ${lastIndex}`;
@@ -110,8 +106,7 @@ function identityText({ nodeId, state, clusterId, place, members }: FolderIdenti
     case "alone":
       return `node ${nodeId} in no cluster yet, place ${place}`;
     case "joined":
-      // A server that has joined an existing cluster has its own list of servers. Its position in that list says
-      // nothing about the cluster, so the text does not show it.
+      // `place` is omitted. For a server that joined later, it is only an index into that server's own configuration.
       return `node ${nodeId} of cluster ${clusterId}, joined`;
     default:
       return `node ${nodeId} of cluster ${clusterId}, ${state}, place ${place} of ${members.list.length}`;

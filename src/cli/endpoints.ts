@@ -19,7 +19,7 @@ export interface Endpoints {
 const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
 
 /**
- * Finds the servers to ask. The first source that exists counts:
+ * Finds the servers to ask. They come from the first of these sources that exists:
  *
  * 1. --endpoints
  * 2. the file of --config
@@ -49,8 +49,8 @@ export async function resolveEndpoints(context: Context, settings: Settings): Pr
 }
 
 /**
- * Parses a list like `host:port,host:port`, also after `kvraft://`, and drops repeated addresses. Throws a KvraftError
- * (USAGE) for a wrong address. `source` is the flag or variable that the message names.
+ * Parses `host:port,host:port`, with an optional `kvraft://` prefix, and drops duplicates. Throws a KvraftError (USAGE)
+ * for an invalid address. `source` names the flag or variable in that error.
  */
 export function parseEndpointList(text: string, source: string): Address[] {
   const byText = new Map<string, Address>();

@@ -31,7 +31,7 @@ export const exitStatus = {
 /** The exit status of a command that Ctrl-C or a signal has ended. */
 export type InterruptStatus = typeof exitStatus.interrupted | typeof exitStatus.terminated;
 
-/** Ctrl-C or a signal has ended a command. */
+/** Thrown when Ctrl-C or SIGTERM interrupts a command. `status` is the exit status to return. */
 export class Interruption extends Error {
   override readonly name = "Interruption";
   readonly status: InterruptStatus;
@@ -66,16 +66,15 @@ export function exitStatusOf(error: unknown): number {
   if (error instanceof Interruption) return error.status;
   const outcome = failedOutcomeOf(error);
   if (outcome === "refused" && isAboutMembers(error)) return exitStatus.usage;
-  // The servers have applied an earlier attempt of this request, but do not keep its result any more. So the request is
-  // done.
+  // `ErrResultGone` is a success: an earlier attempt of the request was applied, and only its result is no longer stored.
   if (outcome === "done" && codeOf(error) === "ErrResultGone") return exitStatus.done;
   if (outcome !== undefined) return statusByOutcome[outcome];
   return error instanceof KvraftError ? exitStatus.usage : exitStatus.fault;
 }
 
 /**
- * Returns the exit status of a command whose result did not reach stdout, for example because the disk is full. The command
- * itself is done, so a script must not simply repeat it. A command that has failed keeps its status.
+ * Returns the exit status to use when writing to stdout has failed, for example on a full disk. 0 and 1 become 5
+ * (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are unchanged.
  */
 export function statusWithoutOutput(status: number): number {
   return status > exitStatus.negative ? status : exitStatus.unknown;

@@ -3,7 +3,7 @@ import { helpList } from "./columns.ts";
 import type { Command, Flag } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 
-/** Commands that stand together in the list of all commands. */
+/** A titled section of the command list in `kvraft help`. */
 export interface CommandGroup {
   readonly title: string;
   readonly commands: readonly Command[];
@@ -122,8 +122,8 @@ function commandHelp(command: Command): string {
 }
 
 /**
- * The help of the prompt: the list of its commands, or the help for one of them. Examples are left out, because they are
- * lines for a shell.
+ * Returns the output of `help` at the interactive prompt: a list of commands, or the details of one. It omits the
+ * examples, which use shell syntax.
  */
 export function promptHelp(topic: Command | readonly Command[]): string {
   if (isGroup(topic)) return `${commandTable(topic).join("\n")}\n`;

@@ -3,8 +3,8 @@ import { KvraftError } from "../lib/error.ts";
 import type { Input } from "./context.ts";
 
 /**
- * The maximum length of a value in a file, and of a value or a line on stdin, in bytes. The largest value that a server
- * can store fits, even as hexadecimal digits with white space.
+ * The most bytes that the command line buffers for one value, transaction or line from a file or stdin. This is enough for
+ * the largest value that a server accepts, even in hexadecimal.
  */
 export const inputBytesMax = 130 * 1024 * 1024;
 
@@ -29,9 +29,8 @@ export function withoutMark(text: Bytes): Bytes {
 }
 
 /**
- * Yields the lines of the input without their line feeds, and without a byte order mark at the start of the input. The last
- * line needs no line feed. Throws a KvraftError when a
- * line is longer than `inputBytesMax`.
+ * Yields the lines of the input without their line feeds, and strips a leading byte order mark. The last line needs no
+ * line feed. Throws a KvraftError when a line is longer than `inputBytesMax`.
  */
 export async function* readLines(input: Pick<Input, "chunks">): AsyncGenerator<Bytes> {
   let parts: Bytes[] = [];

@@ -2,8 +2,8 @@ import type { Context } from "./context.ts";
 import { Interruption } from "./exit-status.ts";
 
 /**
- * Runs a long task. When Ctrl-C or a signal interrupts it, rejects with an Interruption at once. The task itself continues,
- * so the caller must stop it. The caller can then clean up, and tell how far the task came.
+ * Returns the result of `run`, or rejects with an Interruption as soon as Ctrl-C or SIGTERM arrives. `run` is not
+ * cancelled: the caller must stop it and clean up.
  */
 export async function untilInterrupted<T>(context: Context, run: () => Promise<T>): Promise<T> {
   const interrupted = Promise.withResolvers<never>();
@@ -16,8 +16,8 @@ export async function untilInterrupted<T>(context: Context, run: () => Promise<T
 }
 
 /**
- * Runs a task for which Ctrl-C is the usual end. Ctrl-C or a signal aborts `signal`, and the task must then stop. Resolves
- * with true in that case, and with false when the task has ended by itself.
+ * Runs a task that normally continues until Ctrl-C, such as `lease renew --keep-alive`. Ctrl-C or SIGTERM aborts the
+ * AbortSignal passed to `run`. Waits for `run` to finish, and returns whether it was aborted.
  */
 export async function untilStopped(
   context: Context,

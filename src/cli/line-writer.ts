@@ -2,7 +2,7 @@ import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import type { Output } from "./context.ts";
 import { isShownAsText, quotedBytesMax, writeQuoted } from "./prompt/quoting.ts";
 
-/** Lines are sent in pieces of about this many bytes: large enough for speed, and small enough for a quick first line. */
+/** Output is buffered up to about this many bytes. A larger buffer would save writes, but delay the first line. */
 const pieceBytes = 64 * 1024;
 
 const lineFeed = 0x0a;
@@ -10,18 +10,17 @@ const tab = 0x09;
 const doubleQuote = 0x22;
 
 /**
- * Writes lines of fields to an output. The fields of a line are separated by tabs. The writer collects lines and sends them
- * in larger pieces. It waits for the reader, so that any number of lines needs little memory.
+ * A buffered writer for lines of tab-separated fields. It waits for a slow reader, so memory use stays bounded.
  *
- * Call `flush` after the last line. When `endLine` or `flush` resolves with false, nobody reads the output any more, and
+ * Call `flush` after the last line. When `endLine` or `flush` resolves with false, the output is closed or has failed, and
  * the command should stop.
  */
 export class LineWriter {
   readonly #output: Pick<Output, "send">;
-  /** One piece is being filled while the other one is being sent. */
+  /** Double buffering: new lines go into `#piece` while `#otherPiece` is being written to the output. */
   #piece: Bytes = new Uint8Array(pieceBytes);
   #otherPiece: Bytes = new Uint8Array(pieceBytes);
-  /** The bytes of `#piece`. */
+  /** A DataView of the buffer `#piece`, for `writeQuoted`. */
   #view = new DataView(this.#piece.buffer);
   #length = 0;
   #isNewLine = true;
@@ -31,13 +30,13 @@ export class LineWriter {
     this.#output = output;
   }
 
-  /** Adds a field with the text of `showBytes`. */
+  /** Adds a key or a value to the current line. Quotes and escapes it where necessary, like `showBytes`. */
   field(bytes: Bytes): void {
     this.#beginField();
     const start = this.#reserve(bytes.length);
     const piece = this.#piece;
     let at = 0;
-    // Most keys and values are printable ASCII text. They are copied while they are checked.
+    // Fast path for printable ASCII, which needs no escapes: check and copy the bytes in one pass.
     for (; at < bytes.length; at++) {
       const byte = bytes[at]!;
       if (byte < 0x20 || byte > 0x7e) break;
@@ -57,19 +56,24 @@ export class LineWriter {
     this.#append(toUtf8(text));
   }
 
-  /** Ends the line. Returns undefined while there is room for more lines, so that the caller does not always wait. */
+  /**
+   * Appends a line feed. If the buffer is full, writes it and returns a promise that the caller must await; it resolves
+   * with false when the output has failed. Otherwise returns undefined.
+   */
   endLine(): Promise<boolean> | undefined {
     this.#byte(lineFeed);
     this.#isNewLine = true;
     return this.#length < pieceBytes ? undefined : this.#send();
   }
 
-  /** Sends all lines, and resolves when the output has taken them. */
+  /** Writes all buffered lines and waits for completion. Resolves with false when the output has failed. */
   async flush(): Promise<boolean> {
     return (this.#length === 0 || (await this.#send())) && this.#sent;
   }
 
-  /** Waits until the other piece was sent. Then sends this one, and continues with the other one. */
+  /**
+   * Waits for the previous write, starts writing `#piece`, and swaps the two buffers. False if the previous write failed.
+   */
   async #send(): Promise<boolean> {
     if (!(await this.#sent)) return false;
     this.#sent = this.#output.send(this.#piece.subarray(0, this.#length));
@@ -96,7 +100,7 @@ export class LineWriter {
     this.#length += bytes.length;
   }
 
-  /** Makes room for this many bytes, which may replace `#piece`. Returns the position where they begin. */
+  /** Grows the buffer `#piece`, if necessary, to fit `bytes` more bytes. Returns the offset at which to write them. */
   #reserve(bytes: number): number {
     const wanted = this.#length + bytes;
     if (wanted > this.#piece.length) {
@@ -110,8 +114,8 @@ export class LineWriter {
 }
 
 /**
- * Writes a line for each row, until the rows end or nobody reads the output any more. Returns the number of rows. When
- * reading the rows fails, the lines before are still written.
+ * Writes one line for each row, and returns the number of rows consumed. Stops early when the output is closed. If
+ * iterating `rows` throws, the lines so far are still flushed.
  */
 export async function writeLines<Row>(
   output: Pick<Output, "send">,

@@ -5,8 +5,8 @@ import { KvraftError, messageOf } from "../lib/error.ts";
 import type { Output } from "./context.ts";
 
 /**
- * Writes a new file. The file gets its name only when it is complete, and no other file is ever overwritten. Until then
- * its name is FILE.part and the number of this process.
+ * Creates a file atomically, without overwriting an existing one. Data goes to the temporary file `<path>.part<pid>`, and
+ * `finish` makes it appear at `path`.
  */
 export class NewFile implements Pick<Output, "send"> {
   readonly #path: string;
@@ -24,7 +24,7 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   async send(data: Bytes): Promise<boolean> {
-    // An interrupted export may still send a last piece. By now, the descriptor may belong to another file.
+    // An interrupted export may call `send` after `close`. Do not write: the descriptor may now belong to another file.
     if (this.#isClosed) return false;
     try {
       for (let at = 0; at < data.length; ) at += fs.writeSync(this.#descriptor, data, at);
@@ -35,7 +35,7 @@ export class NewFile implements Pick<Output, "send"> {
     }
   }
 
-  /** Gives the file its name. It is durable when this returns. Throws a KvraftError when something was not written. */
+  /** Syncs the temporary file and gives it its final name. Throws a KvraftError if this or an earlier write has failed. */
   finish(): void {
     if (this.#failure !== undefined) throw this.#failure;
     this.#attempt(() => {
@@ -45,8 +45,8 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   /**
-   * A link fails when there is a file with this name by now. A rename would replace that file, so it is only used on disks
-   * without links.
+   * Gives the temporary file its final name with a hard link, which fails if that name exists. A rename could overwrite a
+   * file, so it is only the fallback for file systems without hard links.
    */
   #giveName(): void {
     try {
@@ -57,7 +57,7 @@ export class NewFile implements Pick<Output, "send"> {
     }
   }
 
-  /** Closes the file, and removes the name that it had while it was written. Call this at the end in any case. */
+  /** Closes the file and unlinks its temporary name. Always call this, whether or not `finish` was reached. */
   close(): void {
     this.#isClosed = true;
     fs.closeSync(this.#descriptor);

@@ -29,7 +29,7 @@ function plainBytes(text: string, what: string): Bytes {
   );
 }
 
-/** Decodes a value from a file or stdin. Digits may have white space between them. */
+/** Decodes a value read from a file or stdin. With --hex or --base64, white space is ignored. */
 export function decodeContent(content: Bytes, encoding: Encoding, what: string): Bytes {
   return encoding === "bytes"
     ? content
@@ -46,13 +46,12 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
 }
 
 /**
- * Returns one field of a JSON object. The name of the field tells the encoding: `value` is text, `valueHex` and
- * `valueBase64` are digits. Without --hex or --base64, bytes that are not valid UTF-8 are written in base64, because JSON
- * holds only text.
+ * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,
+ * depending on `encoding`. Bytes that are not valid UTF-8 fall back from text to base64.
  */
 export function jsonField(name: string, bytes: Bytes, encoding: Encoding): Record<string, string> {
   if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
-  // `fromUtf8Strict` would throw and catch an error for each value that is not text, and this takes much time.
+  // `isUtf8` is much faster for binary values than `fromUtf8Strict`, which throws and catches an error for each.
   const isText = encoding === "bytes" && isUtf8(bytes);
   return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: toBase64(bytes) };
 }
@@ -63,8 +62,8 @@ export function jsonLine(object: unknown): string {
 }
 
 /**
- * Says that a change is done. A script of the prompt gets only values on stdout, so for it this prints nothing. `fields`
- * are printed with -o json.
+ * Confirms a successful write: prints `text`, such as "OK", or `fields` with -o json. Prints nothing in a script that is
+ * piped into `repl` or `dev`.
  */
 export function printDone(
   { stdout, prompt }: Context,
@@ -80,10 +79,7 @@ function toBase64(bytes: Bytes): string {
   return bytes.toBase64();
 }
 
-/**
- * Decodes base64 digits. Returns undefined when they are not valid. White space is not valid either: the same key has only
- * one form.
- */
+/** Decodes base64, or returns undefined when it is invalid. White space is refused, so that a key has only one spelling. */
 function fromBase64(text: string): Bytes | undefined {
   if (/\s/.test(text)) return undefined;
   try {

@@ -7,7 +7,7 @@ import type { Context, Input, Output } from "./context.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 import { exitStatus } from "./exit-status.ts";
 
-/** Makes the context of a command from the real process. */
+/** Returns a `Context` that uses the real stdio, environment, files and signals of this process. */
 export function processContext(): Context {
   const { XDG_CONFIG_HOME, XDG_STATE_HOME } = process.env;
   const own = Object.entries(process.env).filter(([name]) => name.startsWith("KVRAFT_"));
@@ -33,7 +33,10 @@ export function processContext(): Context {
   };
 }
 
-/** After the first signal the process has its usual reaction again. So a second Ctrl-C ends it at once. */
+/**
+ * Calls `stop` on the first SIGINT or SIGTERM, and removes the handlers, so that a second Ctrl-C kills the process.
+ * Returns a function that removes them earlier.
+ */
 function onInterrupt(stop: (status: InterruptStatus) => void): () => void {
   const interrupt = () => end(exitStatus.interrupted);
   const terminate = () => end(exitStatus.terminated);
@@ -50,7 +53,7 @@ function onInterrupt(stop: (status: InterruptStatus) => void): () => void {
   return release;
 }
 
-/** Asks on stderr, because stdout is only for results. At the end of the input, the answer is empty. */
+/** Prints a question to stderr and returns the line that the user types, or "" if stdin closes first. */
 function ask(question: string): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise((resolve) => {

@@ -76,9 +76,8 @@ const header = [
 ];
 
 /**
- * Returns the table of `status`. It shows the size of the log rounded for people, and in bytes for scripts. The column
- * NAME appears when a server has a name. The column LEVEL appears when a server supports a higher level than its
- * state has. The level is a number that says which commands and formats the cluster may use.
+ * Formats the table of `kvraft status`, with one row for each server. With `isForPeople`, log sizes are rounded (1.5MiB).
+ * The column NAME appears only if a server has a name, and LEVEL only while an upgrade is in progress.
  */
 export function statusTable(nodes: readonly NodeStatus[], isForPeople: boolean): string {
   const followers = leaderOf(nodes)?.followers ?? [];
@@ -120,7 +119,7 @@ function levelsOf({ level, supportedLevel }: NodeStatus): string | undefined {
   return level === undefined ? undefined : `${level}/${supportedLevel ?? "-"}`;
 }
 
-/** Returns the first and the last entry of the log, like `1-42`, or undefined when the log is empty or unknown. */
+/** Returns the first and last index of the Raft log, like `1-42`, or undefined when the log is empty or unknown. */
 function boundsOf({ firstIndex, lastIndex }: NodeStatus): string | undefined {
   if (firstIndex === undefined || lastIndex === undefined || lastIndex < firstIndex) return undefined;
   return `${firstIndex}-${lastIndex}`;

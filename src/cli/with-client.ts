@@ -5,9 +5,8 @@ import { resolveEndpoints } from "./endpoints.ts";
 import { failedOutcomeOf } from "./exit-status.ts";
 
 /**
- * Opens a client of the configured servers, calls `run` with it, and closes it again. When no server accepted the
- * request, a line on stderr tells which servers were tried. At the prompt, all commands share the client of the prompt.
- * `run` also gets the time limit of a request.
+ * Opens a client for the configured servers, calls `run` with it and the request timeout, and closes it. If no server
+ * accepted a request, prints the addresses that were tried. Inside `repl` and `dev`, reuses their client instead.
  */
 export async function withClient(
   context: Context,

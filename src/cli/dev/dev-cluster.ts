@@ -11,7 +11,7 @@ import { isListening } from "./port-reservation.ts";
 
 /** `listen` waits at most this many milliseconds until all servers accept connections. */
 const listenMsMax = 10_000;
-/** A server that has not stopped after this many milliseconds is killed. */
+/** A server that still runs this many milliseconds after SIGTERM gets SIGKILL. */
 const stopMsMax = 5_000;
 
 /**
@@ -22,14 +22,14 @@ export class DevCluster {
   readonly #plan: DevPlan;
   readonly #children: Subprocess[] = [];
   readonly #onEnd: (text: string) => void;
-  /** The lock of the plan's data folder. While the cluster runs, a second `kvraft dev` cannot use this folder. */
+  /** The lock on the cluster's data folder. It prevents a second `kvraft dev` from using the same folder. */
   readonly #lock: DiskLock;
   #isStopping = false;
   #failure: string | undefined;
 
   /**
-   * `lock` is the lock of the plan's folder. `onEnd` gets a message about each server that ends before `stop` was
-   * called.
+   * `lock` is the lock on `plan.dataDir`; `stop` releases it. `onEnd` is called with a message whenever a server process
+   * exits unexpectedly.
    */
   constructor(plan: DevPlan, lock: DiskLock, onEnd: (text: string) => void) {
     this.#plan = plan;
@@ -37,7 +37,7 @@ export class DevCluster {
     this.#onEnd = onEnd;
   }
 
-  /** A message about the first server that ended before `stop` was called. Undefined when none has. */
+  /** Describes the first server process that exited unexpectedly. Undefined when none has. */
   get failure(): string | undefined {
     return this.#failure;
   }
@@ -59,7 +59,7 @@ export class DevCluster {
     }
   }
 
-  /** Waits until all servers listen, until a server has ended, or until `listenMsMax` is over. */
+  /** Waits until all servers accept connections. Also returns, without an error, when one exits or after `listenMsMax`. */
   async listen(): Promise<void> {
     const untilMs = performance.now() + listenMsMax;
     const left = new Set(this.#plan.servers.map(({ port }) => port));
@@ -119,14 +119,14 @@ export class DevCluster {
 }
 
 /**
- * Returns the environment without the variables that begin with KVRAFT_. They override the configuration file of a
- * server. With them, all servers of the cluster would get the same `dataDir`, for example, but each needs its own.
+ * Returns the environment without the KVRAFT_* variables. They would override each server's configuration file, and could
+ * give all servers the same `dataDir`, for example.
  */
 function withoutSettings(environment: NodeJS.ProcessEnv): Record<string, string | undefined> {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith("KVRAFT_")));
 }
 
-/** Opens the log file of a server to append to it. Throws when it is no regular file, but a pipe, for example. */
+/** Opens a server's log file for appending. Throws unless it is a regular file. */
 function openLog(path: string): number {
   const { O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK, O_WRONLY } = constants;
   const file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, 0o644);
@@ -154,7 +154,7 @@ export function lockFolder(dataDir: string): DiskLock {
   );
 }
 
-/** Returns the command that starts this program again: the binary, or bun with the source. */
+/** Returns the command that starts another kvraft process: the compiled binary, or `bun` and the main source file. */
 function ownCommand(): string[] {
   return Bun.isStandaloneExecutable ? [process.execPath] : [process.execPath, Bun.main];
 }

@@ -18,7 +18,7 @@ export interface DevPlan {
   readonly notes: readonly string[];
 }
 
-/** The facts about this machine that `planDevCluster` needs. */
+/** The checks of ports and data folders that `planDevCluster` makes. They are passed in so that tests can replace them. */
 export interface DevWorld {
   readonly isFree: (port: number) => boolean;
   /** Returns the id of the cluster that a server's data folder belongs to, or undefined when it belongs to none yet. */

@@ -115,7 +115,7 @@ function announce(context: Context, plan: DevPlan): void {
   context.stderr.write(`${lines.join("\n")}\n`);
 }
 
-/** Waits for a leader. Throws a KvraftError when a server has ended, or when the wait takes longer than `leaderMsMax`. */
+/** Waits until the cluster has elected a leader. Throws a KvraftError when a server exits, or after `leaderMsMax`. */
 async function awaitLeader(
   context: Context,
   client: Client,

@@ -8,9 +8,9 @@ const waitMsMax = 20_000;
 const pollMs = 50;
 
 /**
- * Locks a file that all `kvraft dev` of this user share, so that two of them do not choose the same ports at the same
- * time. The caller releases the lock when its servers listen. When another process keeps the lock for longer than
- * `waitMsMax`, or when the file cannot be made, returns an object that locks nothing, so that `dev` can start anyway.
+ * Takes a per-user file lock, so that two `kvraft dev` processes do not choose the same free ports at once. Release it
+ * when the servers listen. If the lock cannot be taken within `waitMsMax`, or its file cannot be created, returns a dummy
+ * lock so that `dev` starts anyway.
  */
 export async function reservePorts(): Promise<DiskLock> {
   const path = join(tmpdir(), `kvraft-dev-${process.getuid?.() ?? 0}.lock`);
@@ -41,8 +41,8 @@ export function isPortFree(port: number): boolean {
 }
 
 /**
- * Whether a program listens on the port of 127.0.0.1. Use this function while servers start. `isPortFree` would listen
- * on the port for a moment, and a server that starts at this moment would fail.
+ * Whether a connection to this port of 127.0.0.1 succeeds. Unlike `isPortFree`, this does not bind the port, so it cannot
+ * take the port away from a server that is just starting.
  */
 export function isListening(port: number): Promise<boolean> {
   return Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } }).then(

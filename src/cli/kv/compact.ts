@@ -38,13 +38,13 @@ export const compactCommand: Command = {
   },
 };
 
-/** Makes `revision` the oldest one, and returns it. Throws a KVError that says why this is not possible. */
+/** Discards the history before `revision` (default: the current one). Returns the oldest revision that is still readable. */
 async function compact(client: Client, revision: number | undefined): Promise<number> {
   try {
     return await client.compact(revision);
   } catch (error) {
     if (!(error instanceof KVError && error.code === "ErrRevision") || revision === undefined) throw error;
-    // The servers refuse revisions that are gone and those of the future with the same code. A read tells which it is.
+    // `ErrRevision` means either "already compacted" or "in the future". A read at that revision gives the exact reason.
     const problem = await client.getRecord(emptyBytes, { revision }).then(
       () => undefined,
       (reason: unknown) => (isAboutRevision(reason) ? reason.message : undefined),

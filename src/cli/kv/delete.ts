@@ -68,8 +68,7 @@ async function deleteKeys(
     }
   } catch (error) {
     if (done === 0) throw error;
-    // Some keys are deleted already. The exit status of this error could mean "nothing was changed", so the command
-    // returns `unknown` instead.
+    // Earlier keys are already deleted. Exit with `unknown`, because the error's own status could mean "nothing changed".
     context.stderr.write(
       `${describeError(error)}\nkvraft: only the first ${done} of ${keys.length} keys are surely deleted; ` +
         "repeat the command for the rest\n",
@@ -99,8 +98,8 @@ async function deletePrefix(context: Context, client: Client, call: Call, prefix
 }
 
 /**
- * A long deletion has several steps. When one of them fails, the error tells how many keys are deleted, and then quotes the
- * error of this step. "Nothing was changed" is true only for the step, so it would confuse the user.
+ * Removes "and nothing was changed" from the error of a partly completed `deleteRange`. A large range is deleted in
+ * several requests, and those words are true only for the request that failed.
  */
 function withoutContradiction(error: unknown): unknown {
   if (!(error instanceof KVError && error.outcome === "unknown")) return error;

@@ -83,5 +83,5 @@ async function write(
   }
 }
 
-/** The time is read, and the progress is shown, once for this many keys. */
+/** An export tries to update its progress line only once per this many keys, because each try reads the clock. */
 const progressKeys = 1000;

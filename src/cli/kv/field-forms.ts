@@ -1,7 +1,7 @@
 import { KvraftError } from "../../lib/error.ts";
 import type { Encoding } from "../context.ts";
 
-/** One form of a JSON field that holds a key or a value. Its name tells the encoding: `value`, `valueBase64`, `valueHex`. */
+/** A JSON field name and the encoding that it implies: `value` holds text, `valueBase64` base64, `valueHex` hexadecimal. */
 export interface FieldForm {
   readonly name: string;
   readonly encoding: Encoding;
@@ -15,7 +15,10 @@ export function formsOf(name: string): readonly FieldForm[] {
   ];
 }
 
-/** Returns the form of the field that an object has, or undefined. Throws a KvraftError (USAGE) when it has two of them. */
+/**
+ * Returns the one of `forms` (such as `key`, `keyBase64`, `keyHex`) that is present in a JSON object according to `has`,
+ * or undefined if none is. Throws a KvraftError (USAGE) if several are present.
+ */
 export function formOf(forms: readonly FieldForm[], has: (name: string) => boolean): FieldForm | undefined {
   const [form, second] = forms.filter(({ name }) => has(name));
   if (form === undefined || second === undefined) return form;

@@ -115,7 +115,7 @@ function notFound(context: Context): number {
 }
 
 function printValue({ stdout, prompt }: Context, { settings, flags }: Call, value: Bytes): void {
-  // A person at the prompt sees escapes, because a value with control characters could clear the screen.
+  // At the interactive prompt, escape the value: raw control characters could clear the screen, for example.
   const isShown = prompt?.isForPeople && settings.encoding === "bytes" && !flags.has("raw");
   stdout.write(isShown ? showBytes(value) : encodeOutput(value, settings.encoding));
   if (!flags.has("raw")) stdout.write("\n");

@@ -9,34 +9,34 @@ import { type ImportedPut, parseRecord } from "./import-record.ts";
 const batchKeysMax = 500;
 /** The keys and values of a batch have at most this many bytes. A larger record is a batch of its own. */
 const batchBytesMax = 512 * 1024;
-/** While the servers store some batches, the next ones are read. */
+/** The maximum number of batches that are sent but not yet acknowledged. At this limit, reading the input pauses. */
 const batchesInFlightMax = 4;
-/** The servers store at least this many bytes in a millisecond. A large record gets more time than other requests. */
+/** The assumed slowest write speed of a cluster. The timeout of a batch grows by 1 ms per this many bytes. */
 const bytesPerMs = 1024;
 
-/** A line of the source that is not a record. */
+/** The error for an input line that is not a valid JSON record with a key and a value. */
 export class DamagedLine extends KvraftError {}
 
 interface Batch {
   readonly puts: readonly ImportedPut[];
-  /** The number of the line of each put. */
+  /** The input line number of each entry of `puts`. */
   readonly lines: readonly number[];
-  /** The line after the batch. */
+  /** The number of the first input line after this batch. */
   readonly nextLine: number;
   readonly stored: Promise<unknown>;
   isStored: boolean;
 }
 
-/** Stores the lines of a source in batches, in their order. Some batches are under way at the same time. */
+/** One run of `kvraft import`: reads JSON lines and writes their keys to the cluster, with several batches in flight. */
 export class ImportJob {
   readonly #client: Pick<Client, "batch">;
   readonly #timeoutMs: number;
   readonly #from: number;
-  /** All lines before this one are stored. */
+  /** The input line at which an interrupted import can resume (--from). All earlier lines are done. */
   nextLine: number;
-  /** How many keys are stored. */
+  /** The number of keys imported so far. */
   keys = 0;
-  /** How many keys were left out because they have a lease. Without that lease they would stay for ever. */
+  /** The number of keys skipped because they have a lease. Leases are not imported, so such keys could stay for ever. */
   skipped = 0;
   readonly #inFlight: Batch[] = [];
   #puts: ImportedPut[] = [];
@@ -44,7 +44,7 @@ export class ImportJob {
   #bytes = 0;
   #isStopped = false;
 
-  /** `timeoutMs` is the time limit of a batch of usual size. */
+  /** `timeoutMs` is the base timeout of a batch; it grows with the batch's size. `from` is the first line to import. */
   constructor(client: Pick<Client, "batch">, timeoutMs: number, from: number) {
     this.#client = client;
     this.#timeoutMs = timeoutMs;
@@ -57,7 +57,7 @@ export class ImportJob {
     for await (const line of readLines(source)) {
       if (this.#isStopped) return;
       if (++number < this.#from || line.length === 0) continue;
-      // This process reads no answers while it decodes a long line. A batch in flight could then seem to be late.
+      // Parsing a long line blocks the event loop, which could make pending batches time out. Wait for them first.
       if (line.length > batchBytesMax) await this.#finish(number);
       const put = recordOf(line, number);
       if (put instanceof DamagedLine) {
@@ -98,13 +98,13 @@ export class ImportJob {
     while (this.#inFlight.length > 0) await this.#awaitFirst();
   }
 
-  /** Sends the lines that were read, when there are any. Then waits until there is room for another batch. */
+  /** Sends the buffered puts, if any, as one batch. If that makes `batchesInFlightMax` batches, waits for the oldest. */
   async #send(nextLine: number): Promise<void> {
     if (this.#puts.length === 0 || this.#isStopped) return;
     const stored = this.#store(this.#puts, this.#bytes);
     const batch: Batch = { puts: this.#puts, lines: this.#lines, nextLine, stored, isStored: false };
     this.#inFlight.push(batch);
-    // `#awaitFirst` reports the failure. It may still wait for an earlier batch when this one fails.
+    // The empty handler only prevents an unhandled rejection. `#awaitFirst` handles the error when it reaches this batch.
     stored.then(
       () => this.#setStored(batch),
       () => {},
@@ -119,7 +119,7 @@ export class ImportJob {
     return this.#client.batch(puts, { timeoutMs: this.#timeoutMs + Math.ceil(bytes / bytesPerMs) });
   }
 
-  /** Batches can be stored in another order than they were sent. Only the lines before a gap count. */
+  /** Marks a batch as stored. Batches can finish out of order, so `nextLine` advances only to the first unfinished one. */
   #setStored(batch: Batch): void {
     batch.isStored = true;
     while (this.#inFlight[0]?.isStored) {
@@ -139,7 +139,10 @@ export class ImportJob {
     }
   }
 
-  /** The servers refuse a whole batch when one record is too large. Stores the lines before it, and names its line. */
+  /**
+   * Retries a batch that was refused as too large, one put at a time. If a single put is too large, throws an error with
+   * its line number; the puts before it are stored.
+   */
   async #storeEachLine(batch: Batch): Promise<void> {
     for (const [index, put] of batch.puts.entries()) {
       const line = batch.lines[index]!;

@@ -8,7 +8,7 @@ export interface ImportedPut {
   readonly type: "put";
   readonly key: Bytes;
   readonly value: Bytes;
-  /** In ms since 1970. */
+  /** When the key expires, in ms since 1970. Undefined when it has no time to live. */
   readonly expires: number | undefined;
   readonly hasLease: boolean;
 }
@@ -19,7 +19,7 @@ const shownMax = 60;
 const keyForms = formsOf("key");
 const valueForms = formsOf("value");
 
-/** Reads a line of an export. Throws a KvraftError (INVALID_ARGUMENT) that tells what is wrong with the line. */
+/** Parses one JSON line written by `kvraft export`. Throws a KvraftError that describes what is wrong with the line. */
 export function parseRecord(line: Bytes): ImportedPut {
   const text = fromUtf8Strict(line);
   if (text === undefined) throw damaged(`found bytes that are not UTF-8 text, ${wanted}`);
@@ -35,7 +35,7 @@ export function parseRecord(line: Bytes): ImportedPut {
   };
 }
 
-/** A time without its zone is refused, because its meaning would depend on the machine. */
+/** Parses the field `expires` into ms since 1970. Requires a time zone, so that the result is the same on every machine. */
 function timeOf(field: unknown): number | undefined {
   if (field === undefined || field === null) return undefined;
   const hasForm = typeof field === "string" && /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:\d\d)$/.test(field);

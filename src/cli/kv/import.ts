@@ -64,7 +64,7 @@ export const importCommand: Command = {
 };
 
 interface Source extends Pick<Input, "chunks"> {
-  /** Which part of the source was read, such as "41%, ". Empty when the length is not known. */
+  /** Returns the percentage read so far, for the progress line, such as "41%, ". Empty when the input's size is unknown. */
   share(): string;
 }
 
@@ -80,7 +80,7 @@ function sourceOf(context: Context, { positionals }: Call): Source {
       for (const chunk of file.chunks) {
         done += chunk.length;
         yield chunk;
-        // Reading a file does not wait. The answers of the servers, and signals, need a turn of the event loop.
+        // The file is read synchronously. Yield to the event loop, so that server replies and signals are handled.
         await new Promise((resume) => setImmediate(resume));
       }
     },
@@ -88,14 +88,14 @@ function sourceOf(context: Context, { positionals }: Call): Source {
   };
 }
 
-/** Tells why the import ended early, and how to continue it. Returns the exit status. */
+/** Stops a failed import, and prints the error and the --from line at which to resume. Returns the exit status. */
 async function tellFailure(context: Context, job: ImportJob, from: number, error: unknown): Promise<number> {
   const hasStored = await job.stop();
   const isTold = error instanceof DamagedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   context.stderr.write(`${describeError(error)}\nkvraft: ${rest}continue with --from ${job.nextLine}\n`);
-  // The status of another error could mean "nothing was changed".
+  // After a connection failure, exit with `unknown`: status 3 would claim "nothing changed", but some lines are stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;
 }

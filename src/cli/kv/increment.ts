@@ -44,7 +44,10 @@ export const incrementCommand: Command = {
   },
 };
 
-/** Throws a KVError that names the usual mistake: a value that was stored with the newline of `echo` or of a file. */
+/**
+ * Adds `by` to the key's value and returns the sum. If this fails because the stored number ends with a newline, as after
+ * `echo 1 | kvraft put`, adds a hint to the error.
+ */
 async function increment(client: Client, key: Bytes, by: bigint): Promise<bigint> {
   try {
     return await client.increment(key, by);
@@ -58,7 +61,7 @@ async function increment(client: Client, key: Bytes, by: bigint): Promise<bigint
   }
 }
 
-/** Returns the number to add. Throws a UsageError when it is no whole number of 64 bits. */
+/** Parses the `by` argument of `increment`. Throws a UsageError unless it is a signed 64-bit integer. */
 export function summandOf(text: string, command: Syntax): bigint {
   const by = /^[+-]?\d{1,30}$/.test(text) ? BigInt(text.replace("+", "")) : undefined;
   if (by !== undefined && BigInt.asIntN(64, by) === by) return by;

@@ -23,7 +23,7 @@ export function lifetimeIn({ flags }: Call, command: Syntax): GivenLifetime {
   };
 }
 
-/** Returns a time to live in ms. Throws a UsageError when the text is none. */
+/** Parses a time to live such as "10s" into ms. Throws a UsageError when it is malformed or out of range. */
 export function parseTtl(text: string, command: Syntax): number {
   const ttlMs = durationWithUnit(text);
   if (ttlMs !== undefined && ttlMs >= ttlMsMin && ttlMs <= ttlMsMax) return ttlMs;
@@ -31,7 +31,10 @@ export function parseTtl(text: string, command: Syntax): number {
   throw usageError(`The time to live is ${JSON.stringify(text)}, must be ${wanted}`, command);
 }
 
-/** Returns undefined for a number without a unit: 10 means 10 ms in a configuration, and 10 s in other databases. */
+/**
+ * Parses a duration such as "10s" into ms, or returns undefined. The unit is required, because a bare 10 is ambiguous: it
+ * means 10 ms in kvraft's configuration, but 10 s in other databases.
+ */
 export function durationWithUnit(text: string): number | undefined {
   return /[a-z]$/.test(text) ? parseDuration(text) : undefined;
 }

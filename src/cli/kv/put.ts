@@ -65,7 +65,7 @@ export const putCommand: Command = {
     "kvraft put --if-revision 120 greeting hi",
   ],
   run: async (context, call) => {
-    // The arguments are checked before a server is asked, so that the user hears of a typing error at once.
+    // Validate the arguments before connecting, so that a typo is reported at once.
     const key = decodeArgument(call.positionals[0]!, call.settings.encoding, "key");
     const revision = numberFlag(call, "if-revision", putCommand, 0);
     if (revision !== undefined && call.flags.has("if-absent"))
@@ -118,7 +118,7 @@ async function readValue(context: Context, call: Call): Promise<Bytes> {
   const text = call.positionals[1];
   if (literal !== undefined && text !== undefined)
     throw usageError("put found two values, an argument and --value; give only one", putCommand);
-  // At the prompt, the value is always the word itself.
+  // At the prompt of `repl` and `dev`, the value is taken literally: `-` and `@file` have no special meaning.
   const word = literal ?? (context.prompt && text);
   if (typeof word === "string") return decodeArgument(word, encoding, "value");
   if (context.prompt !== undefined) throw usageError("put needs a value", putCommand);

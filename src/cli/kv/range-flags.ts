@@ -23,19 +23,19 @@ export const revisionFlag: Flag = {
   summary: "read the data as it was at revision N",
 };
 
-/** Returns the key or the value in a flag, or undefined when the flag was not given. */
+/** Returns the value of the flag `name` as bytes, decoding --hex or --base64. Undefined when the flag was not given. */
 export function bytesFlag({ flags, settings }: Call, name: string): Bytes | undefined {
   const text = flags.get(name);
   return typeof text === "string" ? decodeArgument(text, settings.encoding, name) : undefined;
 }
 
 /**
- * Returns the range that the flags choose. `prefix` is a prefix that was given as an argument. Throws a UsageError when the
- * range ends before it starts.
+ * Returns the range of keys that begin with `prefix` (default: --prefix) and lie between --start and --end. Throws a
+ * UsageError when --end is empty or before --start.
  */
 export function rangeOf(call: Call, command: Syntax, prefix = bytesFlag(call, "prefix")): KeyRange {
   const [start, end] = [bytesFlag(call, "start"), bytesFlag(call, "end")];
-  // No key is before the empty one. In a script, it is most often a variable that was not set.
+  // An empty --end would match no key. Refuse it, because it usually comes from an unset shell variable.
   if (end?.length === 0) throw usageError("--end is empty; leave it out to read up to the last key", command);
   if (start !== undefined && end !== undefined && compareBytes(start, end) > 0)
     throw usageError(
@@ -47,16 +47,16 @@ export function rangeOf(call: Call, command: Syntax, prefix = bytesFlag(call, "p
   const from = start !== undefined && compareBytes(start, within.start) > 0 ? start : within.start;
   const isEndLower = end !== undefined && (within.end === undefined || compareBytes(end, within.end) < 0);
   const to = isEndLower ? end : within.end;
-  // The prefix may lie outside of the other limits. Then the range is empty.
+  // If no key with the prefix can lie between --start and --end, return an empty range instead of an inverted one.
   return { start: from, end: to !== undefined && compareBytes(to, from) < 0 ? from : to };
 }
 
-/** The range in the form that the client library takes. */
+/** Converts a range to options for the client library, omitting `end` when it is undefined. */
 export function rangeOptions({ start, end }: KeyRange): { start: Bytes; end?: Bytes } {
   return end === undefined ? { start } : { start, end };
 }
 
-/** Returns the whole number in a flag, or undefined when the flag was not given. Throws a UsageError for anything else. */
+/** Parses the flag `name` as an integer of at least `min`, or throws a UsageError. Undefined when it was not given. */
 export function numberFlag({ flags }: Call, name: string, command: Syntax, min = 1): number | undefined {
   const text = flags.get(name);
   if (typeof text !== "string") return undefined;
@@ -68,7 +68,7 @@ export function numberFlag({ flags }: Call, name: string, command: Syntax, min =
   );
 }
 
-/** Returns a number that is not negative and below 2^53, or undefined when the text is something else. */
+/** Parses a decimal integer from 0 to 2^53 - 1. Returns undefined for any other text. */
 export function wholeNumber(text: string): number | undefined {
   const number = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   return Number.isSafeInteger(number) ? number : undefined;

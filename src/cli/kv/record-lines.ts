@@ -17,13 +17,13 @@ export function writeKey(lines: LineWriter, key: Bytes, settings: Settings): voi
   else writeField(lines, key, settings);
 }
 
-/** Writes a key or a value, with escapes where they are needed, or as digits with --hex or --base64. */
+/** Adds a key or a value to the current output line: as text, quoted if necessary, or encoded for --hex or --base64. */
 export function writeField(lines: LineWriter, bytes: Bytes, { encoding }: Settings): void {
   if (encoding === "bytes") lines.field(bytes);
   else lines.text(encodeText(bytes, encoding));
 }
 
-/** The fields of a record in JSON. They are the same in the output of all commands, and `import` reads them. */
+/** Returns the JSON object for a key, its value and its metadata. All commands print this format, and `import` reads it. */
 export function recordFields(key: Bytes, record: KeyRecord, { encoding }: Settings): Record<string, unknown> {
   const { value, created, modified, count } = record;
   return {

@@ -6,7 +6,7 @@ import { untilStopped } from "../interruption.ts";
 import { printDone } from "../output.ts";
 import { commandOnLease } from "./one-lease.ts";
 
-/** --keep-alive renews at least this often, in ms, so that it also notices the end of a long lease soon. */
+/** The longest pause between two renewals by --keep-alive, in ms. It limits how long a revoked lease goes unnoticed. */
 const pauseMsMax = 60_000;
 
 export const leaseRenewCommand = commandOnLease(
@@ -26,7 +26,7 @@ export const leaseRenewCommand = commandOnLease(
   },
 );
 
-/** Resolves with true after Ctrl-C, and with false when the lease has ended. */
+/** Renews the lease repeatedly. Resolves with true after Ctrl-C, and with false when the lease has expired or is revoked. */
 function keepAlive(context: Context, leases: Client["leases"], id: string, ttlMs: number): Promise<boolean> {
   return untilStopped(context, async (signal) => {
     for (;;) {

@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 
-/** The terminal sends no signals to another session, so kvraft passes these on. */
+/** The signals that kvraft forwards to the child process. The child is detached, so it gets none from the terminal. */
 const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2", "SIGWINCH"] as const;
-/** While the processes stop, kvraft looks this often, in ms, whether one is left. */
+/** After sending SIGTERM, `stop` polls at this interval, in ms, until all processes of the group have exited. */
 const lookEveryMs = 10;
 
 /**
- * A command and all processes that it starts. They have their own session and process group, so that one signal reaches
- * all of them. They use the stdin, stdout and stderr of kvraft.
+ * The child process of `kvraft lock` or `elect`, and its descendants. They run in their own Unix session and process
+ * group, so that one signal reaches them all. They inherit kvraft's stdin, stdout and stderr.
  */
 export class ProcessGroup {
-  /** Resolves with the exit status of the command. After a signal it is 128 and the signal's number, as in a shell. */
+  /** Resolves with the child's exit status. If a signal killed it, that is 128 plus the signal's number, as in a shell. */
   readonly exited: Promise<number>;
   readonly #id: number;
   readonly #guard = startGuard();
@@ -45,7 +45,9 @@ export class ProcessGroup {
     await this.exited;
   }
 
-  /** Call this after the command has ended. Processes that it has left in the background go on. */
+  /**
+   * Removes the signal handlers and the watchdog shell. Call after the child exits. Its background processes keep running.
+   */
   close(): void {
     for (const signal of passedSignals) process.off(signal, this.#pass);
     process.off("SIGTSTP", ignoreSuspension);
@@ -57,11 +59,11 @@ export class ProcessGroup {
       this.#guard?.stdin.write(line);
       await this.#guard?.stdin.flush();
     } catch {
-      // Somebody has killed the guard. The command runs without it.
+      // The watchdog shell (see `startGuard`) was killed. The child process can run without it.
     }
   }
 
-  /** Returns false when no process got the signal. */
+  /** Sends a signal to the whole process group; 0 only tests that it exists. Returns false when no process was reached. */
   #signal(signal: NodeJS.Signals | 0): boolean {
     try {
       return process.kill(-this.#id, signal);
@@ -71,22 +73,25 @@ export class ProcessGroup {
   }
 }
 
-/** Whether kvraft runs under nohup. Bun starts a command without ignored signals, so SIGHUP would end the command. */
+/**
+ * Whether this process ignores SIGHUP, as under nohup. Then SIGHUP must not be forwarded: Bun resets ignored signals in a
+ * child process, so the child would die.
+ */
 function ignoresHangUp(): boolean {
   try {
-    // SIGHUP is the lowest bit of this hexadecimal number.
+    // `SigIgn` is the hexadecimal bit mask of ignored signals. SIGHUP is its lowest bit, so test for an odd last digit.
     return /^SigIgn:\s*\w*[13579bdf]$/m.test(readFileSync("/proc/self/status", "utf8"));
   } catch {
     return false;
   }
 }
 
-/** Ctrl-Z would suspend only kvraft. The command would go on, and nobody would renew its lock. */
+/** A handler that disables Ctrl-Z. A suspended kvraft would stop renewing the lock while its child process keeps running. */
 function ignoreSuspension(): void {}
 
 /**
- * Starts a shell that kills the process group when kvraft dies, for example by kill -9. The shell reads the id of the
- * group from a pipe, and then waits for the end of that pipe. Returns undefined on a system without a shell.
+ * Starts a watchdog shell that kills the child's process group if kvraft dies, even by kill -9. The shell reads the group
+ * id from a pipe, and kills the group when the pipe closes. Returns undefined if /bin/sh cannot be started.
  */
 function startGuard(): Bun.Subprocess<"pipe", "ignore", "ignore"> | undefined {
   const script = 'read group || exit; read end; kill -s KILL -- "-$group"';

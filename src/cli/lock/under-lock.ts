@@ -17,7 +17,7 @@ import { decodeArgument, encodeText } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
 
-/** A command that has lost its lock gets at most this long, in ms, between SIGTERM and SIGKILL. */
+/** When the lock is lost, the child process gets SIGTERM, and SIGKILL at most this many milliseconds later. */
 const graceMsMax = 5000;
 
 export const lockFlags: readonly Flag[] = [
@@ -48,7 +48,7 @@ export function nameIn({ positionals, settings }: Call, syntax: Syntax): Bytes {
   return decodeArgument(positionals[0]!, settings.encoding, "name");
 }
 
-/** Runs `command` while it holds the lock that `acquire` returns. Returns the exit status. */
+/** Takes a lock with `acquire`, runs `call.program` as a child process, and releases the lock. Returns the exit status. */
 export function runUnderLock(
   context: Context,
   call: Call,
@@ -88,7 +88,7 @@ function optionsIn({ flags }: Call, syntax: Syntax): LockOptions {
   );
 }
 
-/** Returns undefined when the time of --wait has passed. After Ctrl-C it leaves the queue and throws an Interruption. */
+/** Waits for the lock. Returns undefined when --wait times out. Ctrl-C cancels the wait and throws an Interruption. */
 async function awaitLock(
   context: Context,
   acquire: (signal: AbortSignal) => Promise<Lock>,
@@ -99,7 +99,8 @@ async function awaitLock(
     return await acquire(stop.signal);
   } catch (error) {
     stop.signal.throwIfAborted();
-    // Status 5 would say that the command has run. A key that may be left in the queue ends with its lease.
+    // Report "not-done", because the exit status for "unknown" (5) would mean that the user's program has run. If the
+    // failed request did add this client to the lock's queue, that entry expires with its lease.
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;
@@ -128,7 +129,8 @@ async function runProgram(
     if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
     if (!lock.signal.aborted) return await group.exited;
     stderr.write(`kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}\n`);
-    // A holder that cannot reach the servers must have stopped when they give the lock to the next one.
+    // A client that cannot renew its lease reports the loss after `trustedShare` of the TTL. Stop the child within the
+    // rest of the TTL, before the servers can give the lock to another client.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {
@@ -136,7 +138,7 @@ async function runProgram(
   }
 }
 
-/** A failed release does not change the exit status, because the command has run. */
+/** Releases the lock. A failure is only printed, so that kvraft still exits with the status of the user's program. */
 async function release({ stderr }: Context, lock: Lock): Promise<void> {
   try {
     await lock.release();

@@ -12,26 +12,22 @@ export interface NamedReplacement {
   readonly new: MemberName;
 }
 
-/** The change that the user wants: learners that become voters, and replacements. */
+/** The membership change that the user asked for: learners to promote to voters, and voters to replace by learners. */
 export interface WantedChange {
   readonly promote: readonly MemberName[];
   readonly replace: readonly NamedReplacement[];
 }
 
 const pollMs = 100;
-/** The command fails when a server has not joined the cluster as a learner after this many milliseconds. */
+/** How long `member add` and `member replace` wait for a new server to join as a learner, in ms. */
 const appearMsMax = 10_000;
-/**
- * The command fails when there is no leader for this many milliseconds. It also fails when the leader hears nothing
- * from a learner for this time.
- */
+/** `member add` and `member replace` fail when there is no leader, or a learner is unreachable, for this many ms. */
 const silentMsMax = 30_000;
 
 /**
- * Asks the leader for the change of the members, again and again, until the change is made. Sends the first request as
- * soon as all learners have joined, so that an impossible change fails early. Before each later request, waits until
- * all learners have caught up with the log. This wait has no time limit. But the command fails when the leader hears
- * nothing from a learner for `silentMsMax`.
+ * Requests a membership change, and retries until the learners have caught up and the leader accepts it. The first request
+ * is sent as soon as all learners have joined, so that an impossible change fails early. Catching up has no timeout, but a
+ * learner that is unreachable for `silentMsMax` causes an error.
  */
 export async function changeWhenCaughtUp(
   context: Context,
@@ -58,10 +54,7 @@ export async function changeWhenCaughtUp(
   }
 }
 
-/**
- * The nodes of a `WantedChange` that the cluster knows. `coming` are all nodes that become voters. `going` are all
- * nodes that are removed.
- */
+/** A `WantedChange` with its names resolved to nodes. `coming` lists the future voters, `going` the nodes to remove. */
 interface Found {
   readonly promote: readonly FoundNode[];
   readonly replace: readonly { readonly old: FoundNode; readonly new: FoundNode }[];
@@ -94,7 +87,7 @@ function isBehind({ member }: FoundNode): boolean {
   return member?.behind !== undefined;
 }
 
-/** Asks the leader for the change. Returns false when a learner has not caught up. */
+/** Requests the membership change once. Returns true when it is made, and false when a learner has not caught up yet. */
 async function isMade(client: Client, { promote, replace }: Found): Promise<boolean> {
   try {
     await client.changeMembers({
@@ -108,7 +101,7 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
   }
 }
 
-/** Checks the time limits while the command waits for a leader, for new servers and for learners. */
+/** Tracks the timeouts of a membership change: no leader, a new server that does not join, an unreachable learner. */
 class Patience {
   readonly #action: string;
   readonly #startMs = performance.now();
@@ -120,8 +113,8 @@ class Patience {
   }
 
   /**
-   * Returns the name of a server that has not joined yet, or undefined when all have joined or no leader is known.
-   * Throws when a time limit is over.
+   * Call after each poll of the member list. Throws when the wait for a leader, a new server or a learner has timed out.
+   * Otherwise returns the name of a server that has not joined yet, if one is known.
    */
   check(list: MemberList, found: Found | undefined): MemberName | undefined {
     const nowMs = performance.now();

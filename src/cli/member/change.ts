@@ -12,8 +12,8 @@ export interface DoneChange {
 }
 
 /**
- * Makes the result of a finished change. `coming` are the nodes that should become voters, and `going` are the nodes that
- * should be removed. Both describe the nodes as they were before the change.
+ * Summarizes a completed membership change: which nodes changed, and which already had the wanted state. `coming` are the
+ * nodes to promote and `going` the nodes to remove, both as listed before the change.
  */
 export function doneChange(coming: readonly FoundNode[], going: readonly FoundNode[]): DoneChange {
   const promoted = unique(coming.filter(({ member }) => member?.role !== "voter"));
@@ -27,7 +27,7 @@ export function doneChange(coming: readonly FoundNode[], going: readonly FoundNo
   return { promoted, removed, notes };
 }
 
-/** Prints the result and returns the exit status, which is 0 also when there was nothing to change. */
+/** Prints which nodes were promoted or removed. Returns exit status 0, even if no node needed a change. */
 export function tellChange(context: Context, call: Call, { promoted, removed, notes }: DoneChange): number {
   for (const note of notes) context.stderr.write(`kvraft: ${note}\n`);
   const brief = ({ nodeId, address }: FoundNode) => ({ nodeId, address });

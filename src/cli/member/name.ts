@@ -6,7 +6,7 @@ import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 
-/** The name of a node on the command line, in a form that can be compared: an id in lower case, a host:port, or a name. */
+/** A command-line argument that identifies a node: its id, host:port or server name, normalized for comparison. */
 export type MemberName = string;
 
 /** Parses a node id, a host:port, or the name of a server. Throws a KvraftError (USAGE) for anything else. */
@@ -31,8 +31,8 @@ export interface FoundNode {
   /** The node's entry in the list of members. Undefined when the node was removed from the cluster. */
   readonly member: MemberStatus | undefined;
   /**
-   * How a request to the leader names this node. `address` is empty, except when the user gave the address of a member.
-   * The leader then refuses the request if the member has another address now.
+   * Identifies the node in a `changeMembers` request. `address` is set only if the user chose a member by its address; the
+   * leader then checks that the member still has it.
    */
   readonly reference: { readonly nodeId: string; readonly address: string };
 }

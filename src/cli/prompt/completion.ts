@@ -3,17 +3,17 @@ import type { Client } from "../context.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 import { promptCommands } from "./repl-session.ts";
 
-/** What readline expects: the possible words, and the part of the line that they replace. */
+/** The result of a Tab completion for readline: the candidates, and the typed text that a candidate would replace. */
 export type Completion = [candidates: string[], replaced: string];
 
-/** At most this many keys are shown. */
+/** Tab completion lists at most this many keys. */
 const keysMax = 40;
-/** Nobody waits longer than this for a completion. */
+/** The timeout, in ms, of each request that fetches keys for Tab completion. */
 const patienceMs = 1000;
 
 /**
- * The last word of a line, which may have an open quote. A word is a sequence of quoted parts and of characters that are
- * neither blank nor a quote.
+ * Captures the last word of a line, which is the one that Tab completes. Spaces inside quotes do not separate words, and
+ * the last word may lack its closing quote.
  */
 const lastWord = /^(?:(?:"(?:\\.|[^"\\])*"|'(?:\\'|[^'])*'|[^\s"'])*\s+)*(.*)$/s;
 
@@ -47,7 +47,7 @@ function isStartOf(start: readonly string[], words: readonly string[]): boolean 
   return start.every((word, at) => word === words[at]);
 }
 
-/** Returns the bytes of a word that may have an open quote. */
+/** Unquotes a partly typed word, whose closing quote may be missing. Returns undefined when it cannot be parsed. */
 function bytesOf(word: string): Bytes | undefined {
   for (const end of ["", '"', "'"]) {
     const split = splitWords(toUtf8(word + end));
@@ -57,8 +57,8 @@ function bytesOf(word: string): Bytes | undefined {
 }
 
 /**
- * Returns the keys that begin with `typed`. If they all have more bytes in common, returns only these, so that Tab adds
- * them first. There may be millions of keys, but the first and the last one tell what all have in common.
+ * Returns the Tab completions for a partly typed key: up to `keysMax` keys that begin with `typed`. If all matching keys
+ * share a longer prefix, returns only that prefix. Keys are sorted, so the first and the last match determine it.
  */
 async function keysFrom(client: Pick<Client, "scan">, typed: Bytes): Promise<string[]> {
   const range = { prefix: typed, keysOnly: true, timeoutMs: patienceMs };
@@ -72,7 +72,7 @@ async function keysFrom(client: Pick<Client, "scan">, typed: Bytes): Promise<str
   return keys.map(quoteWord);
 }
 
-/** Returns what two keys have in common at their start, without a part of a character. */
+/** Returns the longest common prefix of two keys. If `first` is valid UTF-8, the prefix does not end inside a character. */
 function commonStart(first: Bytes, last: Bytes): Bytes {
   let length = 0;
   while (length < first.length && first[length] === last[length]) length++;
@@ -81,7 +81,7 @@ function commonStart(first: Bytes, last: Bytes): Bytes {
   return first.subarray(0, length);
 }
 
-/** Returns the start of a word. If the word needs quotes, the closing quote is still missing. */
+/** Quotes a key prefix if necessary, but omits the closing quote so that the user can continue typing. */
 function openWord(start: Bytes): string {
   const word = quoteWord(start);
   return word.startsWith('"') ? word.slice(0, -1) : word;

@@ -15,7 +15,7 @@ import { dirname, isAbsolute } from "node:path";
 import { messageOf } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 
-/** The history keeps this many lines. The next start of the prompt removes older lines from the file. */
+/** The maximum number of lines in the command history. The file is trimmed to this length when the prompt starts. */
 export const historyLinesMax = 1_000;
 
 /**
@@ -101,7 +101,7 @@ export function isKept(line: string): boolean {
 }
 
 /**
- * Returns the path of the history file. The first of these counts:
+ * Returns the path of the history file. It is the first of these that applies:
  *
  * 1. $KVRAFT_HISTFILE
  * 2. kvraft/history below $XDG_STATE_HOME, if that is an absolute path
@@ -163,7 +163,7 @@ function openOrMake(path: string): number {
   try {
     file = openSync(path, O_WRONLY | O_APPEND | O_CREAT | O_EXCL, 0o600);
   } catch (error) {
-    // The file did not exist a moment ago. So another prompt has just made it.
+    // Another kvraft process has created the history file in the meantime. Open that file.
     if (isCode(error, "EEXIST")) return openOwn(path, O_RDWR | O_APPEND);
     throw error;
   }
@@ -171,7 +171,7 @@ function openOrMake(path: string): number {
     writeSync(file, `${historyMark}\n`);
     return file;
   } catch (error) {
-    // The first line could not be written. The file is deleted, because kvraft refuses a history without this line.
+    // Writing `historyMark` failed. Delete the file, or later runs would refuse it as another program's file.
     closeSync(file);
     unlinkSync(path);
     throw error;

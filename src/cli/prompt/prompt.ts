@@ -12,8 +12,8 @@ const promptText = ">> ";
 const transactionPromptText = ".. ";
 
 /**
- * Returns the error for a line that contains U+FFFD. This character takes the place of invalid bytes, so the entered
- * key or value is not known.
+ * Returns the error for a typed line that contains U+FFFD. The runtime substitutes this character for invalid UTF-8, so
+ * the original bytes are lost.
  */
 function notText(): KvraftError {
   const text = String.raw`Cannot read the line: it has bytes that are not valid UTF-8; write each byte as "\xhh"`;
@@ -34,7 +34,7 @@ class Prompt {
   #readline: Interface;
   /** Lines that were entered or pasted while another line is running. */
   readonly #waiting: string[] = [];
-  /** Takes the answer to the question that a command has asked. Undefined when no command waits for an answer. */
+  /** The callback for the user's answer to a pending question, such as "Delete 5 keys?". Undefined when none is pending. */
   #answer: ((answer: string) => void) | undefined;
   #isRunning = false;
   #isInputOver = false;
@@ -46,8 +46,8 @@ class Prompt {
     this.#leave = leave;
     this.#client = client;
     this.#history = new History(historyPath(context), (text) => context.stderr.write(`kvraft: ${text}\n`));
-    // When the terminal closes, readline reports an unfinished line as if the user had entered it. This listener is
-    // added before those of readline, so it runs first. With `#isInputOver`, the unfinished line is ignored.
+    // When the terminal closes, readline emits a half-typed line as if Enter had been pressed. To ignore that line, set
+    // `#isInputOver` in a listener that is registered before readline's own.
     process.stdin.once("end", () => {
       this.#isInputOver = true;
     });
@@ -58,7 +58,7 @@ class Prompt {
     this.#readline.prompt();
   }
 
-  /** Begins to read the keyboard. */
+  /** Creates the readline interface, with history and Tab completion, and installs its event handlers. */
   #open(history: string[]): Interface {
     const readline = createInterface({
       input: process.stdin,
@@ -85,7 +85,7 @@ class Prompt {
     readline.on("close", () => {
       const answer = this.#answer;
       if (answer !== undefined && !this.#isInputOver) {
-        // Ctrl-D at a question answers it with an empty line. The prompt continues.
+        // Ctrl-D during a question has closed readline. Treat it as an empty answer, and reopen readline to continue.
         this.#context.stderr.write("\n");
         this.#readline = this.#open((readline as Interface & { history: string[] }).history);
         return answer("");
@@ -142,8 +142,8 @@ class Prompt {
   }
 
   /**
-   * Handles Ctrl-C. It clears the line, forgets a transaction that has no end yet, or stops a list, an import or an export.
-   * While another request runs, it ends the prompt, because a request cannot be cancelled.
+   * Handles Ctrl-C. While the user types, discards the line and any unfinished `txn` block. While a command runs, stops
+   * the command, or exits the prompt if the command cannot be cancelled.
    */
   #interrupt(): void {
     if (this.#answer !== undefined) {

@@ -111,7 +111,7 @@ function quote(bytes: Bytes): string {
   return fromUtf8(quoted.subarray(0, writeQuoted(bytes, new DataView(quoted.buffer), 0)));
 }
 
-/** The maximum length of `bytes` in quotes. */
+/** Returns an upper bound for the length of `bytes` after quoting and escaping. */
 export function quotedBytesMax(bytes: Bytes): number {
   return 2 + escapeBytesMax * bytes.length;
 }
@@ -126,7 +126,9 @@ export function quotedBytesMax(bytes: Bytes): number {
 export function writeQuoted(bytes: Bytes, target: DataView, start: number): number {
   const isText = isUtf8(bytes);
   let at = start;
-  /** The end of the last character that needs an escape for each of its bytes. */
+  /**
+   * The index in `bytes` just after the latest unprintable multi-byte character. All bytes of that character are escaped.
+   */
   let escapedEnd = 0;
   target.setUint8(at++, doubleQuote);
   for (let index = 0; index < bytes.length; index++) {
@@ -153,8 +155,8 @@ export function writeQuoted(bytes: Bytes, target: DataView, start: number): numb
 const unprintable = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/u;
 
 /**
- * Returns the length in bytes of the unprintable character at this position of a text. Returns 0 for any other character,
- * and inside of a character. All unprintable characters that are not ASCII begin with one of three bytes.
+ * If an unprintable non-ASCII character starts at `text[at]`, returns its length in UTF-8 bytes. Otherwise returns 0. All
+ * such characters start with 0xC2, 0xE2 or 0xEF.
  */
 function unprintableLength(text: Bytes, at: number): number {
   const [first, second, third] = [text[at]!, text[at + 1]!, text[at + 2]!];
@@ -186,9 +188,11 @@ function escapeByte(byte: number): string {
   return `\\x${toHex(Uint8Array.of(byte))}`;
 }
 
-/** The longest escape is that of a byte, such as `\xff`. */
+/** The length of the longest escape sequence for one byte, such as `\xff`. */
 const escapeBytesMax = 4;
-/** The escape of each byte, as the first bytes of a big-endian number. */
+/**
+ * For each byte value, its text inside quotes (`a`, `\n`, `\xff`), packed into a big-endian uint32 and padded with zeros.
+ */
 const escapes = new Uint32Array(256);
 const escapeLengths = Uint8Array.from({ length: 256 }, (_, byte) => {
   const escaped = toUtf8(byte < 0x80 ? escapeCharacter(String.fromCharCode(byte)) : escapeByte(byte));

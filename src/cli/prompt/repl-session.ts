@@ -10,7 +10,7 @@ import { promptHelp } from "../help.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { splitWords } from "./quoting.ts";
 
-/** What a prompt at a terminal offers to the commands that it runs. */
+/** Lets a command at the interactive prompt ask the user a question, for example to confirm a deletion. */
 export interface PromptTerminal {
   ask(question: string): Promise<string>;
 }
@@ -27,10 +27,10 @@ const helpCommand = promptCommand("help", "[command]", "Show all commands, or ex
 /** All commands of the prompt. */
 export const promptCommands: readonly Command[] = [...clientCommands, helpCommand, exitCommand];
 
-/** The flags that every command of the prompt takes. The prompt was already opened for certain servers. */
+/** The global flags allowed at the prompt. Flags such as --endpoints are not, because the prompt already has its client. */
 const promptFlags = globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name));
 
-/** A command that `ReplSession` runs itself. */
+/** Describes `help` or `exit` for the parser. Its `run` is a placeholder, because `ReplSession` handles both itself. */
 function promptCommand(name: string, usage: string, summary: string, aliases: readonly string[]): Command {
   const argumentsMax = usage === "" ? 0 : 2;
   const run = () => Promise.resolve(exitStatus.done);
@@ -38,15 +38,15 @@ function promptCommand(name: string, usage: string, summary: string, aliases: re
 }
 
 /**
- * Runs the lines of the prompt, one at a time. They are the command lines of the shell without `kvraft`. A person gets an
- * answer to each line. For a script, stdout has only results, such as values, and all notes go to stderr.
+ * Runs the input lines of `repl` and `dev`, one at a time. Each is a command line without the word `kvraft`, such as `get
+ * a`. Confirmations such as "OK" are printed only at a terminal, not for a piped script.
  */
 export class ReplSession {
   readonly #context: Context;
   readonly #client: Client;
   readonly #settings: Settings;
   readonly #isForPeople: boolean;
-  /** The lines after `txn`, until `end`. */
+  /** The `txn` ... `end` block that is being entered: its lines so far and its nesting depth. Undefined outside a block. */
   #transaction: { readonly call: Call; readonly lines: Bytes[]; depth: number } | undefined;
   #isPrinting = false;
   #isStopped = false;
@@ -71,8 +71,8 @@ export class ReplSession {
   }
 
   /**
-   * Stops a command that prints a long list, a watch, an import or an export. Returns false when no such command runs.
-   * Other commands cannot be stopped, because their requests are under way.
+   * Cancels the running command if it is a long one, such as `list`, `watch`, `import` or `export`. Returns false when it
+   * cannot be cancelled, like a `put` that waits for its reply.
    */
   stopCommand(): boolean {
     this.#isStopped ||= this.#isPrinting || this.#interrupt !== undefined;
@@ -170,7 +170,9 @@ export class ReplSession {
     }
   }
 
-  /** The flags with which the prompt was opened. They hold for each line that does not say something else. */
+  /**
+   * Returns the format and encoding flags that `repl` or `dev` was started with. They are prepended to every entered line.
+   */
   #settingArguments(): string[] {
     const { format, encoding } = this.#settings;
     return [`--output=${format}`, ...(encoding === "bytes" ? [] : [`--${encoding}`])];
@@ -185,7 +187,7 @@ export class ReplSession {
 
 const lineFeed = Uint8Array.of(0x0a);
 
-/** The lines of the prompt are commands, so a command cannot read its own input from there. */
+/** The stdin for commands run at the prompt. Reading it throws, because the real stdin carries the next commands. */
 const noInput: Input = {
   isTerminal: false,
   hasContent: false,
@@ -198,7 +200,7 @@ async function* chunksOf(content: Bytes): AsyncGenerator<Bytes> {
   yield content;
 }
 
-/** Runs a command. The message of a UsageError then shows the line as it is written at the prompt. */
+/** Calls `run`, and rewrites a UsageError for the prompt: "Usage: kvraft get ..." becomes "Usage: get ...". */
 async function withoutProgramName<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();

@@ -120,9 +120,8 @@ async function runServer(
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     context.stderr.write(`${describeError(fault)}\n`);
-    // IDENTITY means that the data folder does not fit the cluster. LEVEL means that the cluster needs a newer version
-    // of kvraft. The server may learn this only after its start, from other servers. The exit status is 2, as when a
-    // server cannot start.
+    // These two faults are setup errors that may be detected only after the start, so they also exit with status 2.
+    // IDENTITY: the data folder does not match the cluster. LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
   } finally {
     stopRequest.unlisten();

@@ -54,7 +54,7 @@ export const snapshotRestoreCommand: Command = {
     const { checkRestorable, restore } = await import("../../backup/restore.ts");
     const { realEnv } = await import("../../env/real-env.ts");
     const env = realEnv();
-    // The folder is checked first, because reading the backup may take minutes.
+    // Check the target folder first, to fail early: verifying the backup may take minutes.
     checkRestorable(env, config.dataDir);
     return withBackup(context, path, async (reader, checked) => {
       const line = new ProgressLine(context.stderr);

@@ -50,8 +50,7 @@ export const snapshotSaveCommand: Command = {
   ],
   run: async (context, call) => {
     const [path] = call.positionals as [string];
-    // People may write `snapshot save - > monday` to get the backup from stdout. But the backup would be in a file
-    // named "-", and the file monday would be empty.
+    // Refuse "-". Users expect it to mean stdout, but it would silently create a file named "-".
     if (path === "" || path === "-")
       throw usageError(
         `snapshot save found "${path}", wanted the name of a file; a backup cannot be written to stdout`,

@@ -3,19 +3,19 @@ export type JsonNode = { readonly line: number } & (
   | { readonly kind: "object"; readonly fields: ReadonlyMap<string, JsonNode> }
   | { readonly kind: "list"; readonly items: readonly JsonNode[] }
   | { readonly kind: "string"; readonly text: string }
-  /** A number, true, false or null, as it is written. So a number of 64 bits keeps all of its digits. */
+  /** A number, true, false or null. It is kept as source text, so that 64-bit integers lose no precision. */
   | { readonly kind: "word"; readonly text: string }
 );
 
-/** Objects and lists may be nested this deep. A transaction needs less. */
+/** The maximum nesting depth of JSON objects and arrays. It bounds the parser's recursion; valid transactions need less. */
 const depthMax = 64;
 
 const blanks = /[ \t\r\n]*/y;
 const wordOrMark = /[{}[\]:,]|[^ \t\r\n{}[\]:,"]*/y;
 
 /**
- * Reads a JSON text with the line of each value, because JSON.parse tells no lines. `fail` makes the error for the first
- * problem. A field that is there twice is a problem, too: JSON.parse would ignore the first one.
+ * Parses JSON. Unlike JSON.parse, records the line number of each value and refuses duplicate fields. At the first
+ * problem, throws the error that `fail` returns.
  */
 export function parseJsonText(text: string, fail: (line: number, problem: string) => Error): JsonNode {
   return new JsonTextReader(text, fail).read();
@@ -28,7 +28,7 @@ class JsonTextReader {
   #token = "";
   /** The line of the next token. */
   #line = 1;
-  /** The end of the next token. */
+  /** The offset in `#text` just after `#token`. */
   #end = 0;
 
   constructor(text: string, fail: (line: number, problem: string) => Error) {
@@ -70,7 +70,7 @@ class JsonTextReader {
     return { kind: "word", line, text };
   }
 
-  /** Reads the parts of an object or a list, with the commas between them and the closing mark. */
+  /** Parses an object or an array up to its closing bracket `close`. Calls `readPart` for each comma-separated element. */
   #parts(close: string, readPart: () => void): void {
     this.#advance();
     if (this.#token !== close) {
@@ -114,7 +114,9 @@ function endOf(pattern: RegExp, text: string, start: number): number {
   return pattern.lastIndex;
 }
 
-/** Returns the place after the closing quote. A string without one ends with its line. */
+/**
+ * Returns the offset after the JSON string that opens at `start`, or the end of the line if its closing quote is missing.
+ */
 function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; at++) {
     const unit = text.charCodeAt(at);

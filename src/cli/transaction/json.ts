@@ -6,7 +6,7 @@
  *      "else": [{"type": "get", "key": "alice"}]}
  *
  * Bytes that are not UTF-8 text are in fields such as `keyBase64` or `valueHex`. A transaction inside of a transaction is an
- * object with the type `txn`. Keys and values must be strings: JSON has many forms of one number.
+ * object with the type `txn`. Keys and values must be strings, because a JSON number has many spellings (1, 1.0, 1e0).
  */
 import { suggest } from "../../config/suggest.ts";
 import type { Comparison } from "../../kv/transaction/comparison.ts";
@@ -22,7 +22,7 @@ import { type JsonNode, parseJsonText } from "./json-text.ts";
 import { Parts, TransactionSource } from "./parts.ts";
 import { type Action, actions, type Condition, conditions } from "./statements.ts";
 
-/** Reads a transaction. Throws a KvraftError that names the line of the first problem. */
+/** Parses a transaction written as JSON. Throws a KvraftError with the line number of the first problem. */
 export function parseJson(content: Bytes, settings: Settings, path: string | undefined): Transaction {
   return new JsonReader(settings, new TransactionSource(path)).read(content);
 }
@@ -34,7 +34,7 @@ const conditionTypes = conditions.map(({ name }) => name.replace("if ", ""));
 const actionTypes = [...actions.map(({ name }) => name), "txn"];
 const lineFeed = 0x0a;
 
-/** The names of all fields that the object of a statement may have. */
+/** For each kind of statement, such as `put`, the field names that its JSON object may have. */
 const knownFields = new Map(
   [...conditions, ...actions].map((statement) => {
     const { names, plainNames, flags } = statement;
@@ -98,7 +98,7 @@ class JsonReader {
     return this.#source.at(line, "", () => action.operate(this.#callOf(action, fields, line)));
   }
 
-  /** Returns the object as the arguments and flags of the line that it stands for. */
+  /** Converts a statement's JSON fields to arguments and flags, as if it had been written as a line such as `put a 1`. */
   #callOf(statement: Condition | Action, fields: Fields, line: number): Call {
     const isFlag = (name: string) => statement.flags.some((flag) => flag.name === name);
     const names = statement.names.filter((name) => !isFlag(name));
@@ -113,7 +113,8 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // Without the key, the fields must still have everything that follows it.
+    // `argumentsMin` of a condition excludes the key, because a range may replace it. Without a range, require the key
+    // too.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)
@@ -134,7 +135,10 @@ class JsonReader {
     throw this.#source.error(node.line, `"${name}" must be true or false`);
   }
 
-  /** Returns a key or a value as an argument of a command line. The name of the field may say that it is in digits. */
+  /**
+   * Decodes the field `<name>`, `<name>Hex` or `<name>Base64`, and returns its bytes as a command-line argument (see
+   * `escapeBytes`). Returns undefined when there is no such field.
+   */
   #bytesOf(fields: Fields, name: string): string | undefined {
     const form = formOf(formsOf(name), (each) => fields.has(each));
     if (form === undefined) return undefined;
@@ -147,7 +151,9 @@ class JsonReader {
       : this.#source.at(node.line, "", () => escapeBytes(decodeArgument(text, form.encoding, name)));
   }
 
-  /** Returns a number or a word, such as an operator. A number may also be a string. */
+  /**
+   * Returns the text of a scalar field, such as `operator` or `limit`; 5 and "5" give the same. Undefined if it is absent.
+   */
   #plainOf(fields: Fields, name: string): string | undefined {
     const node = fields.get(name);
     if (node === undefined) return undefined;
@@ -196,7 +202,7 @@ function nameOf({ name }: { readonly name: string }): string {
   return name;
 }
 
-/** Returns the first line that is not UTF-8 text. */
+/** Returns the number of the first line that is not valid UTF-8, counting from 1. */
 function lineOfWrongBytes(content: Bytes): number {
   let line = 1;
   for (let start = 0; ; line++) {

@@ -4,7 +4,7 @@ import type { Operation, Transaction } from "../../kv/transaction/transaction.ts
 import { KvraftError } from "../../lib/error.ts";
 import { UsageError } from "../args.ts";
 
-/** A transaction that is being read. */
+/** Collects the conditions and the operations of a transaction while it is parsed. */
 export class Parts {
   readonly comparisons: Comparison[] = [];
   readonly ifTrue: Operation[] = [];
@@ -22,10 +22,10 @@ export class Parts {
   }
 }
 
-/** An error that names its line. */
+/** A parse error whose message already contains the line number. */
 class LineError extends KvraftError {}
 
-/** Names the line of each error in the text or the JSON of a transaction. */
+/** Shared by the text and JSON parsers of transactions: makes errors with file name and line, and checks size limits. */
 export class TransactionSource {
   /** Where the transaction comes from: the name of a file, or undefined for stdin. */
   readonly #path: string | undefined;
@@ -42,8 +42,8 @@ export class TransactionSource {
   }
 
   /**
-   * Runs `read` for one part of the transaction. Its error becomes an error with the number of the line. `wanted` is the
-   * list of all possible statements.
+   * Calls `read` to parse one statement, and adds the line number to any KvraftError that it throws. `wanted` lists the
+   * valid statements, as a hint in the error for an unknown one.
    */
   at<T>(line: number, wanted: string, read: () => T): T {
     try {
@@ -52,7 +52,8 @@ export class TransactionSource {
       if (!(error instanceof KvraftError) || error instanceof LineError) throw error;
       if (!(error instanceof UsageError)) throw this.error(line, error.message);
       const { problem, usage = wanted } = error;
-      // A problem with a question names the right statement. Other problems need an example.
+      // Append the usage, unless the message already suggests a fix ("did you mean ...?") or the usage is only a
+      // placeholder.
       const hint = problem.endsWith("?") || usage.includes("<command>") ? "" : `; wanted: ${usage}`;
       throw this.error(line, problem + hint);
     }

@@ -9,8 +9,8 @@ import { jsonField } from "../output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 
 /**
- * Prints the result of each operation as the command with its name prints it. Only get prints the key, too, because a
- * transaction may read several keys.
+ * Prints the result of each operation of a transaction, in the format of the standalone command (`put`, `list` and so on).
+ * `get` also prints its key, because a transaction may read several.
  */
 export async function printResults(
   context: Context,
@@ -47,8 +47,8 @@ export async function printResults(
 }
 
 /**
- * Returns the number or the word that an operation prints, or undefined for those that print records. In a script of the
- * prompt, `showsChanges` is false, because only values go to stdout.
+ * Returns the one-line result of an operation: a sum, a count or "OK". Returns undefined for reads that print records, and
+ * for puts and deletes when `showsChanges` is false.
  */
 function summaryOf(operation: Operation, result: OperationResult, showsChanges: boolean): string | undefined {
   if (operation.type === "add") return `${result.sum}`;

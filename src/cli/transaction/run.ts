@@ -4,7 +4,7 @@ import type { Transaction, Operation as WireOperation } from "../../kv/transacti
 import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Client } from "../context.ts";
 
-/** Runs a transaction with the client library. Its results keep the form that the servers send. */
+/** Sends a parsed transaction to the cluster. Returns raw `OperationResult`s, without the client's usual conversion. */
 export async function runTransaction(
   client: Pick<Client, "transaction">,
   { comparisons, ifTrue, ifFalse }: Transaction,

@@ -21,28 +21,30 @@ import {
 import { decodeArgument } from "../output.ts";
 
 /**
- * One kind of line in a transaction. It is parsed like a command line. In JSON, the same statement is an object: `names` are
- * the fields for its arguments, and each flag is a field with its own name.
+ * The syntax of one kind of statement in `kvraft txn`, such as `put` or `if value`. `names` are the field names of its
+ * positional arguments when the statement is written as JSON.
  */
 interface Line extends Syntax {
   readonly names: readonly string[];
-  /** Those of `names` that are no keys or values, but numbers or words. */
+  /**
+   * The entries of `names` that hold a number or a word, not bytes. They have no `...Hex` or `...Base64` variant in JSON.
+   */
   readonly plainNames: readonly string[];
 }
 
-/** A line that begins with `if`. */
+/** A transaction statement that begins with `if`, such as `if value alice = 100`. */
 export interface Condition extends Line {
   readonly kind: "condition";
   compare(call: Call): Comparison;
 }
 
-/** A line that reads or changes keys. */
+/** A transaction statement that reads or changes keys, such as `put alice 90`. */
 export interface Action extends Line {
   readonly kind: "action";
   operate(call: Call): Operation;
 }
 
-/** A line that separates the parts of a transaction. */
+/** A keyword that begins a branch of a transaction, or begins or ends a nested transaction. */
 export interface Mark extends Line {
   readonly kind: "then" | "else" | "txn" | "end";
 }
@@ -188,14 +190,17 @@ const marks = (["then", "else", "txn", "end"] as const).map(
   }),
 );
 
-/** All kinds of lines. */
+/** All statements that `kvraft txn` accepts. */
 export const statements: readonly Statement[] = [...conditions, ...actions, ...marks];
 
 function keyOf({ positionals, settings }: Call): Bytes {
   return decodeArgument(positionals[0]!, settings.encoding, "key");
 }
 
-/** Returns the key or the range of a line. The line has `others` more arguments after the key. */
+/**
+ * Returns a statement's key argument, or the range given by flags such as --prefix. Throws unless exactly one of the two
+ * is given. `others` is the number of arguments that follow the key.
+ */
 function keysOf(call: Call, self: Line, others: number): Bytes | KeyRange {
   const hasRange = rangeFlags.some(({ name }) => call.flags.has(name));
   const hasKey = call.positionals.length > others;
@@ -209,7 +214,7 @@ function keysOf(call: Call, self: Line, others: number): Bytes | KeyRange {
   return hasRange ? rangeOf(call, self) : keyOf(call);
 }
 
-/** Refuses an empty prefix, because in a script it is most often a variable that was not set. */
+/** Returns the key or range of a `delete` statement. Refuses an empty --prefix, which is often an unset shell variable. */
 function keysToDelete(call: Call, self: Line): Bytes | KeyRange {
   const { flags, positionals } = call;
   if (bytesFlag(call, "prefix")?.length === 0)

@@ -23,10 +23,10 @@ import { type Statement, statements } from "./statements.ts";
 
 const lineFeed = 0x0a;
 
-/** The first words of all statements. */
+/** The statement keywords as a list for error messages: "if, get, list, ...". */
 const allStatements = [...new Set(statements.map(({ name }) => name.split(" ")[0]))].join(", ");
 
-/** Reads a transaction. Throws a KvraftError that names the first wrong line. */
+/** Parses a transaction with one statement on each line. Throws a KvraftError with the number of the first invalid line. */
 export function parseText(text: Bytes, settings: Settings, path: string | undefined): Transaction {
   const reader = new TextReader(settings, new TransactionSource(path));
   let line = 0;
@@ -39,7 +39,7 @@ export function parseText(text: Bytes, settings: Settings, path: string | undefi
   return reader.finish(line);
 }
 
-/** A level of nesting, and the part of it that the next lines belong to. */
+/** The parser's state for one transaction, outermost or nested: its statements so far, and the section being read. */
 interface Level {
   readonly parts: Parts;
   section: "if" | "then" | "else";
@@ -69,7 +69,7 @@ class TextReader {
     });
   }
 
-  /** Ends the text after its last line. */
+  /** Call after the last line. Returns the transaction. Throws if it is empty, or if a nested `txn` has no `end`. */
   finish(line: number): Transaction {
     const { parts } = this.#levels.at(-1)!;
     if (this.#levels.length > 1) throw this.#source.error(line, `the txn of line ${parts.line} has no end`);
@@ -123,7 +123,7 @@ class TextReader {
     }
   }
 
-  /** Returns the branch that gets the next operation. The first operation ends the conditions. */
+  /** Returns the list (`then` or `else`) to add the next operation to. In the `if` section, first switches to `then`. */
   #operationsOf(level: Level) {
     if (level.section === "if") level.section = "then";
     return level.section === "then" ? level.parts.ifTrue : level.parts.ifFalse;

@@ -7,10 +7,10 @@ import { exitStatus } from "../exit-status.ts";
 import { encodeText } from "../output.ts";
 import { showBytes } from "../prompt/quoting.ts";
 
-/** When the watch ends, a running command gets SIGTERM, and SIGKILL after this many milliseconds. */
+/** When the watch stops, a running --exec program gets SIGTERM, and SIGKILL after this many milliseconds. */
 const graceMs = 2_000;
 
-/** The command of `watch --exec`. It writes to the stdout and stderr of kvraft. */
+/** Runs the program of `watch --exec` once for each event. The program inherits kvraft's stdout and stderr. */
 export class EventProgram {
   readonly #words: readonly string[];
   readonly #stderr: Output;
@@ -24,19 +24,26 @@ export class EventProgram {
     this.#encoding = encoding;
   }
 
-  /** Returns an exit status when the program does not exist. The first event may come days after a mistyped name. */
+  /**
+   * Checks that the program exists, so that a typo is found before the first event. If it does not, prints an error and
+   * returns exit status 127.
+   */
   check(): number | undefined {
     const name = this.#words[0]!;
     const exists = name.includes("/") ? existsSync(name) : Bun.which(name) !== null;
     return exists ? undefined : notFound(this.#stderr, name);
   }
 
-  /** Runs the command for an event, and waits for its end. Returns an exit status when the watch must end. */
+  /**
+   * Runs the program for one event and waits until it exits. Returns undefined to continue watching, or kvraft's exit
+   * status if the program cannot be started or `stop` was called.
+   */
   async run({ type, revision, key, record }: WatchEvent): Promise<number | undefined> {
     if (this.#isStopped) return exitStatus.done;
     const [name, encoding] = [this.#words[0]!, this.#encoding];
     const value = record?.value ?? emptyBytes;
-    // A variable cannot hold all bytes. So the key has the same form as in the printed line.
+    // An environment variable cannot hold arbitrary bytes, so KVRAFT_KEY is escaped or encoded as in the output of
+    // `watch`.
     const shownKey = encoding === "bytes" ? showBytes(key) : encodeText(key, encoding);
     try {
       this.#child = Bun.spawn([...this.#words], {
@@ -55,7 +62,7 @@ export class EventProgram {
     return undefined;
   }
 
-  /** Ends a running command, and starts no further one. */
+  /** Terminates the child process, if one is running, and waits until it exits. Later calls of `run` start nothing. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     const timer = setTimeout(() => this.#child?.kill("SIGKILL"), graceMs);

@@ -112,7 +112,7 @@ function keysOf(call: Call): WatchOptions {
   throw usageError("The range is empty; wanted --start before --end, and both within --prefix", watchCommand);
 }
 
-/** Returns the exit status. */
+/** Prints up to `limit` events of the watch, and runs the --exec program for each. Returns the exit status. */
 async function printEvents(
   { stdout, stderr }: Context,
   settings: Settings,
@@ -122,7 +122,7 @@ async function printEvents(
 ): Promise<number> {
   const from = (await watch.started) + 1;
   if (stderr.isTerminal) stderr.write(`watching from revision ${from}; Ctrl-C ends the watch\n`);
-  // The answer shows whether --from is in the future.
+  // Ask the server for its current revision, so that the loop below can warn if --from is in the future.
   watch.requestProgress();
   const lines = new LineWriter(stdout);
   let left = limit;
