@@ -2,9 +2,9 @@ import { resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { KvraftError } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
-import { BunDisk } from "./bun-disk.ts";
 import { BunWorkers } from "./bun-workers.ts";
 import type { Env } from "./env.ts";
+import { ClaimingDisk } from "./folder-claim.ts";
 import { SqliteTables } from "./sqlite-tables.ts";
 
 /** The system services that the store needs when it is embedded as a library in another program. */
@@ -21,7 +21,7 @@ let sharedTables: SqliteTables | undefined;
  * does not close does not keep the process alive.
  */
 export function embeddedEnv(workerProgram: URL, openFilesMax?: number): EmbeddedEnv {
-  const disk = new BunDisk();
+  const disk = new ClaimingDisk();
   const program = fileURLToPath(workerProgram);
   // Check now that the worker's script exists. Otherwise the store would fail at its first flush, possibly days later.
   if (!disk.exists(program))

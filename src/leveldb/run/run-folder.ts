@@ -47,7 +47,7 @@ export function takeLock(env: StoreEnv, folder: string): DiskLock {
   if (lock === undefined)
     throw new KvraftError(
       "LOCKED",
-      `Cannot open "${folder}": the folder is locked by another process; stop that process or choose another folder`,
+      `Cannot open "${folder}": the folder is locked by another process, or open in this one; close it there first`,
     );
   return lock;
 }
