@@ -144,7 +144,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   protected async _getMany(levelKeys: Bytes[], options: LevelRead): Promise<(Bytes | undefined)[]> {
     const keys = levelKeys.map((key) => this.#space.clusterKey(key));
     const records = await this.#read(options, (at) => this.#client.getMany(keys, at));
-    return records.map((record) => record && asBuffer(record.value));
+    // The values are copies, because the client returns the same record for a key that is named twice.
+    return records.map((record) => record && Buffer.from(record.value));
   }
 
   protected async _has(key: Bytes, options: LevelRead): Promise<boolean> {

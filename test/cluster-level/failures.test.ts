@@ -144,3 +144,13 @@ test("keys of the largest size work as bounds", async () => {
   await world.wait(db.clear({ gt: keys[0]!, lte: keys[2]! }));
   expect((await world.wait(db.keys().all())).length).toBe(38);
 });
+
+test("getMany returns separate buffers for a key that is named twice", async () => {
+  const { world, db } = await served();
+  await world.wait(db.put("a", "old"));
+  const [first, second] = await world.wait(
+    db.getMany<string, Buffer>(["a", "a"], { valueEncoding: "buffer" }),
+  );
+  first!.fill(0);
+  expect(String(second)).toBe("old");
+});
