@@ -1,4 +1,5 @@
 import type { Disk } from "../env/disk.ts";
+import { readAroundBadSectors } from "../leveldb/repair/bad-sectors.ts";
 import type { LoggedWrite } from "../leveldb/repair/rebuild.ts";
 import type { LostWrites } from "../leveldb/repair/repair-report.ts";
 import type { OwnerLog } from "../leveldb/repair/repair-store.ts";
@@ -12,6 +13,7 @@ import { readLog } from "./read-log.ts";
 export class DamagedLog implements OwnerLog {
   readonly #disk: Disk;
   readonly #folder: string;
+  #content: { readonly payloads: [number, Bytes][]; readonly unreadable: string[] } | undefined;
 
   constructor(disk: Disk, folder: string) {
     this.#disk = disk;
@@ -20,6 +22,10 @@ export class DamagedLog implements OwnerLog {
 
   names(): string[] {
     return logFilesIn(this.#disk, this.#folder).map(({ path }) => path.slice(this.#folder.length + 1));
+  }
+
+  unreadableNames(): string[] {
+    return this.#read().unreadable;
   }
 
   lostWrites(after: number): LostWrites[] {
@@ -40,9 +46,22 @@ export class DamagedLog implements OwnerLog {
 
   /** Yields one record for each sequence number, in order. A record without a batch only proves that the write existed. */
   *#records(after: number): Iterable<{ sequence: number; batch: WriteBatch | undefined }> {
-    const { payloads } = readLog(this.#disk, logFilesIn(this.#disk, this.#folder), after);
-    for (const [sequence, payload] of [...payloads].sort(([one], [other]) => one - other))
-      yield { sequence, batch: batchOf(payload) };
+    for (const [sequence, payload] of this.#read().payloads)
+      if (sequence > after) yield { sequence, batch: batchOf(payload) };
+  }
+
+  /** Reads the files only once. A failing disk may return less at a second read, and the report would then be wrong. */
+  #read() {
+    if (this.#content !== undefined) return this.#content;
+    const unreadable: string[] = [];
+    const read = (path: string): Bytes => {
+      const { bytes, isComplete } = readAroundBadSectors(this.#disk, path);
+      if (!isComplete) unreadable.push(path.slice(this.#folder.length + 1));
+      return bytes;
+    };
+    const { payloads } = readLog({ read }, logFilesIn(this.#disk, this.#folder), 0);
+    this.#content = { payloads: [...payloads].sort(([one], [other]) => one - other), unreadable };
+    return this.#content;
   }
 }
 

@@ -15,7 +15,7 @@ export interface LogContent {
  * Reads all writes after a sequence number, also those behind a gap. A crash during an open can leave two copies of a log,
  * and each copy may lack other writes. Throws as `recordsOf` does.
  */
-export function readLog(disk: Disk, files: readonly LogFile[], after: number): LogContent {
+export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };
   for (const file of files) {
     const content = disk.read(file.path) ?? emptyBytes;

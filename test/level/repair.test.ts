@@ -58,3 +58,15 @@ test("without MANIFEST a repair finds all writes, wherever a flush was interrupt
     expect(entriesOf(repaired)).toEqual(entries);
   }
 });
+
+test("without MANIFEST a repair does not claim that compacted deletions are lost for certain", () => {
+  const machine = new Machine();
+  const database = machine.open();
+  database.put("a", "value");
+  database.delete("b");
+  database.compactRange();
+  database.put("c", "value");
+  database.close();
+  machine.env.disk.remove(`${folder}/MANIFEST`);
+  expect(LevelDB.repair(folder, { env: machine.env }).text).toContain("may be no loss");
+});

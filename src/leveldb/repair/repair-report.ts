@@ -26,7 +26,7 @@ export interface LostWrites {
 }
 
 /**
- * The data that a repair could not recover. If MANIFEST was intact and `lostWrites` is empty, only keys in the `lostKeys`
+ * The data that a repair could not recover. If MANIFEST and the log were intact, only keys in the `lostKeys`
  * ranges of `damagedFiles` are affected.
  */
 export interface Losses {
@@ -34,6 +34,8 @@ export interface Losses {
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
+  /** Files of the log with bad sectors. If these held the last writes, `lostWrites` cannot name them. */
+  readonly unreadableLogFiles: readonly string[];
 }
 
 export interface RepairReport extends Losses {
@@ -50,6 +52,7 @@ export const nothingToRepair: RepairReport = {
   isManifestLost: false,
   damagedFiles: [],
   lostWrites: [],
+  unreadableLogFiles: [],
   keptFiles: [],
   text: "The database has no damage. Nothing was changed.\n",
 };
@@ -67,6 +70,12 @@ export function reportOf(losses: Losses, keptFiles: readonly string[]): RepairRe
     lines.push(`The log lacks ${first === last ? `write ${first}` : `the writes ${first} to ${last}`}.`);
   if (losses.lostWrites.length > 0)
     lines.push("  Their keys are unknown. All other writes of the log were applied.");
+  if (losses.isManifestLost && losses.lostWrites.length > 0)
+    lines.push(
+      "  Writes before the start of the log may be no loss: a compaction leaves no trace of deleted keys.",
+    );
+  for (const name of losses.unreadableLogFiles)
+    lines.push(`${name}: the disk cannot read a part of it. The last writes may be lost.`);
   lines.push("The replaced files were kept. Remove them when you need them no more:");
   for (const name of keptFiles) lines.push(`  ${name}`);
   return { ...losses, isChanged: true, keptFiles, text: `${lines.join("\n")}\n` };

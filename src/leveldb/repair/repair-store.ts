@@ -6,6 +6,7 @@ import { filesOf, type Manifest, readManifest } from "../manifest.ts";
 import type { LevelDBOptions } from "../options.ts";
 import { type StoreEnv, takeLock } from "../run/run-folder.ts";
 import { type Settings, settingsOf } from "../settings.ts";
+import { isBadSector } from "./bad-sectors.ts";
 import { type LoggedWrite, Rebuild } from "./rebuild.ts";
 import { RepairFiles } from "./repair-files.ts";
 import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from "./repair-report.ts";
@@ -13,13 +14,20 @@ import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from ".
 /** The write-ahead log that the owner of a store keeps in the store's folder. */
 export interface OwnerLog {
   names(): string[];
+  /** Returns the names of the files with bad sectors. */
+  unreadableNames(): string[];
   /** Returns the writes after `sequence` that are known to be missing. */
   lostWrites(sequence: number): LostWrites[];
   /** Yields the readable writes after `sequence`, in order. */
   writes(sequence: number): Iterable<LoggedWrite>;
 }
 
-const noLog: OwnerLog = { names: () => [], lostWrites: () => [], writes: () => [] };
+const noLog: OwnerLog = {
+  names: () => [],
+  unreadableNames: () => [],
+  lostWrites: () => [],
+  writes: () => [],
+};
 
 /**
  * Makes a damaged store usable again with all rows that can be read, and reports what was lost. A store without damage
@@ -63,7 +71,9 @@ export function repairStore(
 function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog): RepairReport {
   const { manifest, problems } = examine(env, folder);
   const isManifestLost = manifest === undefined;
-  const takesLog = isManifestLost || log.lostWrites(manifest.sequence).length > 0;
+  const unreadableLogFiles = log.unreadableNames();
+  const takesLog =
+    isManifestLost || unreadableLogFiles.length > 0 || log.lostWrites(manifest.sequence).length > 0;
   if (!takesLog && problems.size === 0) return nothingToRepair;
   const runNames = env.disk.list(folder).filter(isRunName);
   const files = RepairFiles.begin(env.disk, folder, manifest?.nextNumber ?? 1);
@@ -82,7 +92,10 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
     ...(takesLog ? log.names() : []),
   ];
   const keptFiles = replaced.map((name) => files.setAside(name));
-  const report = reportOf({ isManifestLost, damagedFiles: rebuild.damagedFiles, lostWrites }, keptFiles);
+  const report = reportOf(
+    { isManifestLost, damagedFiles: rebuild.damagedFiles, lostWrites, unreadableLogFiles },
+    keptFiles,
+  );
   files.commit(rebuild.manifest, report.text);
   return report;
 }
@@ -93,14 +106,24 @@ function examine(
   folder: string,
 ): { manifest: Manifest | undefined; problems: Map<string, string> } {
   const problems = new Map<string, string>();
-  for (const { file, block, found, wanted } of findingsOf(env, folder).toReversed())
+  const findings = findingsOf(env, folder);
+  for (const { file, block, found, wanted } of findings.toReversed())
     problems.set(file, block === undefined ? `${found} (wanted: ${wanted})` : `block ${block}: ${found}`);
+  const path = manifestPath(folder);
+  let manifest: Manifest | undefined;
+  let isUnreadable = false;
   try {
-    const manifest = readManifest(env.disk, folder);
-    return { manifest: problems.has(manifestPath(folder)) ? undefined : manifest, problems };
+    manifest = readManifest(env.disk, folder);
   } catch (error) {
+    isUnreadable = isBadSector(error);
+    const isDamaged = error instanceof KvraftError && ["CORRUPTION", "NOT_FOUND"].includes(error.code);
     // Rebuild only a damaged or missing MANIFEST. Rethrow other errors, such as a newer format or a denied permission.
-    if (!(error instanceof KvraftError) || !["CORRUPTION", "NOT_FOUND"].includes(error.code)) throw error;
-    return { manifest: undefined, problems };
+    if (!isUnreadable && !isDamaged) throw error;
   }
+  if (isUnreadable !== findings.some(({ file, code }) => file === path && code === "IO_ERROR"))
+    throw new KvraftError(
+      "IO_ERROR",
+      `Cannot repair "${folder}": one of two reads of MANIFEST has failed; check the disk, and call repair again`,
+    );
+  return { manifest: problems.has(path) ? undefined : manifest, problems };
 }

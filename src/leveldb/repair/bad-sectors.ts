@@ -1,0 +1,31 @@
+import type { Disk } from "../../env/disk.ts";
+import { codeOf } from "../../env/error-code.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+
+/** The system reads a file in pages of this many bytes, so a bad sector costs a whole page. */
+const pageBytes = 4096;
+
+/** Whether the disk has failed to read bytes. Other errors, such as a missing right, say nothing about the bytes. */
+export function isBadSector(error: unknown): boolean {
+  return error instanceof KvraftError && codeOf(error.cause) === "EIO";
+}
+
+/** Returns the content of a file, with zeros in the place of the pages that the disk cannot read. */
+export function readAroundBadSectors(disk: Disk, path: string): { bytes: Bytes; isComplete: boolean } {
+  const file = disk.open(path, "read");
+  try {
+    const content = { bytes: new Uint8Array(file.size()), isComplete: true };
+    for (let at = 0; at < content.bytes.length; at += pageBytes) {
+      try {
+        content.bytes.set(file.read(at, pageBytes), at);
+      } catch (error) {
+        if (!isBadSector(error)) throw error;
+        content.isComplete = false;
+      }
+    }
+    return content;
+  } finally {
+    file.close();
+  }
+}
