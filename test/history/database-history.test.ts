@@ -17,6 +17,7 @@ const serializable: Record<string, string> = {
   "a compacted revision is refused":
     "a 0-1 put x=1 @2; a 2-3 put x=2 @3; b 4-5 read x..z from 2 -> compacted 3",
   "a slow scan loses its revision": "a 0-1 put x=1 @2; a 3-4 put x=2 @3; b 2-9 read x..z -> compacted 3",
+  "a read beside the first write after a restore": "a 0-9 put x=1 @4294967300; b 1-8 read x..z -> x=1",
   "a future revision is refused": "a 0-1 put x=1 @2; b 4-5 read x..z from 3 -> future",
   "a counter is incremented by two clients":
     "a 0-5 add n 1 -> 2 @3; b 0-5 add n 1 -> 1 @2; c 6-7 read a..z -> n=2 @3",

@@ -75,6 +75,12 @@ export class Versions {
     return this.#changes.get(revision);
   }
 
+  /** Returns the first later revision that changed something, or Infinity. A restore skips 2^32 revisions. */
+  revisionAfter(revision: number): number {
+    if (this.#changes.has(revision + 1)) return revision + 1;
+    return this.#changes.keys().find((each) => each > revision) ?? Infinity;
+  }
+
   /** Returns the content right after this revision. */
   at(revision: number): Content {
     return {
