@@ -1,5 +1,7 @@
 import { expect, test } from "bun:test";
+import { ByteReader, ByteWriter } from "../../src/lib/codec.ts";
 import type { Message, NodeId } from "../../src/raft/types.ts";
+import { encodeBootMessage } from "../../src/replica/boots/boot-messages.ts";
 import { MemberBoots, type MemberBootsOptions } from "../../src/replica/boots/member-boots.ts";
 import type { Boot, ProcessStart } from "../../src/rpc/hello.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
@@ -113,4 +115,14 @@ test("a process that says hello with many boot ids of a member does not fill the
     clock.run(0);
   }
   expect(lines).toEqual([expect.stringContaining("Refused host2")]);
+});
+
+test("a process that tells this node to wait under many node ids does not fill the log", () => {
+  const { boots, lines } = newMember();
+  const writer = new ByteWriter();
+  encodeBootMessage(writer, { kind: "waiting" });
+  const message = writer.take();
+  for (let count = 1; count <= 1_000; count++)
+    boots.heard(count.toString(16).padStart(16, "0") as NodeId, boot(1, "b").id, new ByteReader(message));
+  expect(lines).toHaveLength(16);
 });

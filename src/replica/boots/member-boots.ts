@@ -332,7 +332,7 @@ export class MemberBoots {
   }
 
   #noteWaiting(by: NodeId): void {
-    if (this.#waitNotices.has(by)) return;
+    if (this.#waitNotices.has(by) || this.#waitNotices.size >= noticedNodesMax) return;
     this.#waitNotices.add(by);
     const { nodeId, log, nameOf, dataDir } = this.#options;
     log(
