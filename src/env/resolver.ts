@@ -52,7 +52,7 @@ export function hostsOf(file: string, host: string): string[] {
  * gives `db.a.org` and `db`, and the host `db.b` gives `db.b` and `db.b.a.org`.
  */
 export function namesToAsk(file: string, host: string): string[] {
-  const search = /^(?:search|domain)[ \t]+(.*)$/m.exec(file)?.[1]?.trim() ?? "";
+  const search = [...file.matchAll(/^(?:search|domain)[ \t]+(.*)$/gm)].at(-1)?.[1]?.trim() ?? "";
   const domains = search === "" ? [] : search.split(/\s+/);
   const dotsMin = Number(/^options[ \t].*\bndots:(\d+)/m.exec(file)?.[1] ?? 1);
   const inDomains = domains.map((domain) => `${host}.${domain}`);

@@ -140,3 +140,7 @@ test("a name is completed as resolv.conf(5) describes", () => {
   expect(namesToAsk(file, "db1.a.b")).toEqual(["db1.a.b", "db1.a.b.one.svc", "db1.a.b.two.svc"]);
   expect(namesToAsk("nameserver 10.0.0.10\n", "db1")).toEqual(["db1"]);
 });
+
+test("the last line with search domains counts", () => {
+  expect(namesToAsk("domain one\nsearch two\n", "db1")).toEqual(["db1.two", "db1"]);
+});
