@@ -78,7 +78,8 @@ export class OverlayDisk implements Disk {
   #contentOf(path: string): Content {
     if (!this.#contents.has(path)) {
       const bytes = this.#base.read(path);
-      if (bytes !== undefined) this.#contents.set(path, { bytes: bytes.slice(), length: bytes.length });
+      if (bytes !== undefined)
+        this.#contents.set(path, { bytes: new Uint8Array(bytes), length: bytes.length });
     }
     const content = this.#contents.get(path);
     if (content === undefined)

@@ -53,3 +53,11 @@ test("a folder that was only made in memory can be locked, and is not made for t
   expect(readdirSync(folder)).not.toContain("new");
   expect(() => disk.lock(`${folder}/other/LOCK`)).toThrow("Cannot lock");
 });
+
+test("a write does not change bytes that were read before", () => {
+  writeFileSync(join(folder, "read"), "old");
+  const file = new OverlayDisk(new BunDisk()).open(`${folder}/read`, "write");
+  const before = file.read(0, 3);
+  file.write(0, toUtf8("new"));
+  expect(fromUtf8(before)).toBe("old");
+});
