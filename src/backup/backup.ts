@@ -61,7 +61,7 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
       `Cannot read the backup "${path}": it has format ${format}, ${plainFormat} and ${lifetimesFormat} are known; ` +
         "use the build that wrote it",
     );
-  if (format === undefined) throw damagedBackup(path, "it says nothing of a format");
+  if (typeof format !== "number") throw damagedBackup(path, "it says nothing of a format");
   const text = (name: (typeof textNames)[number]): string => {
     const value = fields.get(name);
     if (typeof value === "string") return value;

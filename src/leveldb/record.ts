@@ -199,12 +199,12 @@ export function readLife(bytes: Bytes, start: number, end: number, life: Mutable
   life.count = 0;
   if ((flags & tombstoneFlag) !== 0) return;
   let at = start + headerBytes;
-  for (let scale = 1; ; scale *= 128) {
+  for (let scale = 1; at <= end; scale *= 128) {
     const byte = bytes[at++]!;
     life.created += (byte & 0x7f) * scale;
     if (byte < 0x80) break;
   }
-  for (let scale = 1; ; scale *= 128) {
+  for (let scale = 1; at <= end; scale *= 128) {
     const byte = bytes[at++]!;
     life.count += (byte & 0x7f) * scale;
     if (byte < 0x80) break;

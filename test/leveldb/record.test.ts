@@ -8,6 +8,7 @@ import {
   isTombstoneAt,
   isTombstoneRecord,
   putHeaderBytes,
+  readLife,
   type StoredRecord,
   tombstoneRecord,
   valueOfRecord,
@@ -108,4 +109,10 @@ test("a header that is written in place, followed by the value, is the encoded r
       bytes.set(record.value, 3 + length);
       expect(toHex(bytes.subarray(3))).toBe(toHex(expected));
     }
+});
+
+test("a number that runs past the end of the buffer is refused instead of read for ever", () => {
+  const life = { isComplete: false, created: 0, count: 0 };
+  for (const record of [fromHex("010080")!, fromHex("01000180")!])
+    expect(() => readLife(record, 0, record.length, life)).toThrow(DecodeError);
 });

@@ -145,8 +145,12 @@ export class UpkeepThread {
    */
   finishFlushes(): void {
     this.#checkFailure();
+    this.#waitWhile(() => this.#sealed.length > 0);
+  }
+
+  #waitWhile(isBusy: () => boolean): void {
     let idleWaits = 0;
-    while (this.#sealed.length > 0) {
+    while (isBusy()) {
       const [slices, reports] = [this.slices, this.#reports];
       this.#wait();
       idleWaits = slices === this.slices && reports === this.#reports ? idleWaits + 1 : 0;
@@ -173,9 +177,9 @@ export class UpkeepThread {
     if (this.#compacted.push(range) === 1) this.#send({ kind: "compact", range });
   }
 
-  /** Blocks until all compactions queued by `beginCompaction` are done. */
+  /** Blocks until all compactions queued by `beginCompaction` are done. Throws as `finishFlushes` does. */
   finishCompactions(): void {
-    while (this.isCompacting) this.#wait();
+    this.#waitWhile(() => this.isCompacting);
   }
 
   /** Blocks the thread until the worker sends a report, for at most `ms`. */
