@@ -57,6 +57,8 @@ export interface PromptContext {
   readonly isForPeople: boolean;
   /** The client that all commands of the prompt share. */
   readonly client: Client;
+  /** The request timeout of this client; undefined for the default. */
+  readonly timeoutMs: number | undefined;
 }
 
 /** The part of the client library that the commands use. */

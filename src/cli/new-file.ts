@@ -1,4 +1,6 @@
 import * as fs from "node:fs";
+import { dirname } from "node:path";
+import { BunDisk } from "../env/bun-disk.ts";
 import { codeOf } from "../env/error-code.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
@@ -35,12 +37,13 @@ export class NewFile implements Pick<Output, "send"> {
     }
   }
 
-  /** Syncs the temporary file and gives it its final name. Throws a KvraftError if this or an earlier write has failed. */
+  /** Makes the file durable under its final name. Throws a KvraftError if this or an earlier write has failed. */
   finish(): void {
     if (this.#failure !== undefined) throw this.#failure;
     this.#attempt(() => {
       fs.fsyncSync(this.#descriptor);
       this.#giveName();
+      new BunDisk().syncFolder(dirname(this.#path));
     });
   }
 

@@ -13,7 +13,8 @@ export async function withClient(
   settings: Settings,
   run: (client: Client, timeoutMs: number) => Promise<number>,
 ): Promise<number> {
-  if (context.prompt !== undefined) return run(context.prompt.client, defaultTimeoutMs);
+  if (context.prompt !== undefined)
+    return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
   const { servers, timeoutMs, clusterId, source } = await resolveEndpoints(context, settings);
   const client = await context.openClient(servers, timeoutMs, clusterId);
   try {

@@ -140,7 +140,7 @@ export class ReplSession {
     const { stdout, stderr, environment, homeDir } = this.#context;
     const context: Context = {
       ...{ stderr, environment, homeDir },
-      prompt: { isForPeople: this.#isForPeople, client: this.#client },
+      prompt: { isForPeople: this.#isForPeople, client: this.#client, timeoutMs: this.#settings.timeoutMs },
       stdin: { ...input, isTerminal: terminal !== undefined },
       stdout: {
         isTerminal: stdout.isTerminal,

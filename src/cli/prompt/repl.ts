@@ -28,7 +28,9 @@ export const replCommand: Command = {
   examples: ["kvraft repl", "kvraft repl config/client.yml", "printf 'put a 1\\nget a\\n' | kvraft repl"],
   run: (context, call) => {
     const settings = settingsOf(call);
-    return withClient(context, settings, (client) => runRepl(context, client, settings));
+    return withClient(context, settings, (client, timeoutMs) =>
+      runRepl(context, client, { ...settings, timeoutMs }),
+    );
   },
 };
 
