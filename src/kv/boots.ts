@@ -2,8 +2,8 @@
  * A boot is one start of a server's process. It has a random id, and a number: 1 for the first start with a data folder, 2
  * for the second, and so on.
  *
- * For each member, the replicated state contains the last boot that a leader has accepted. With it, a leader can see that a
- * data folder is a copy or was set back to an earlier state. Then it refuses the process.
+ * For each member, the replicated state contains the last boot that a leader has accepted. A leader uses it to detect and
+ * reject a server whose data folder is a copy or was rolled back.
  *
  * The store contains all boots under one key, in the format below. The command `boots` contains new boots in the same
  * format.
@@ -25,8 +25,8 @@ export interface BootRow {
 }
 
 /**
- * The maximum number of nodes whose boots (starts of their processes) the state keeps: twice the largest number of members.
- * When there are more nodes, the state drops the boot that was added first. Usually its node is no longer a member.
+ * The state keeps the last boot of at most this many nodes: twice the maximum number of members. Above that, it drops the
+ * boot that was recorded first, which usually belongs to a removed member.
  */
 const nodesMax = 128;
 
@@ -41,10 +41,7 @@ export function encodeBoots(boots: ReadonlyMap<string, BootRow>): Bytes {
   return writer.take();
 }
 
-/**
- * Decodes boots (starts of server processes). Returns them by the ids of their nodes. Throws DecodeError when the bytes are
- * not valid.
- */
+/** Decodes the output of `encodeBoots` into a map from node id to boot. Throws DecodeError. */
 export function decodeBoots(bytes: Bytes): Map<string, BootRow> {
   const reader = new ByteReader(bytes);
   const boots = new Map<string, BootRow>();
@@ -54,10 +51,7 @@ export function decodeBoots(bytes: Bytes): Map<string, BootRow> {
   return boots;
 }
 
-/**
- * Adds the boots (starts of server processes) in `added` to `boots`. A boot replaces the earlier boot of the same node only
- * if it has a higher number.
- */
+/** Merges `added` into `boots`. For each node, the boot with the higher number wins. */
 export function noteBoots(boots: Map<string, BootRow>, added: ReadonlyMap<string, BootRow>): void {
   for (const [nodeId, boot] of added) {
     if (boot.number <= (boots.get(nodeId)?.number ?? 0)) continue;

@@ -14,7 +14,7 @@ import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
 /** The user who has sent a command, and the permissions that the leader has checked. */
 export interface Author {
-  /** The number of the user. It is always 0 while there are no users. */
+  /** The user's numeric id. Always 0 for now, because user accounts are not implemented. */
   readonly principal: number;
   /** How many times the password or the roles of the user have changed. */
   readonly userGeneration: number;
@@ -22,42 +22,33 @@ export interface Author {
   readonly permissionRevision: number;
 }
 
-/** The author of commands while there are no users, and of the leader's own commands. */
+/** The anonymous author, for commands that belong to no user account, such as the leader's own. */
 export const nobody: Author = { principal: 0, userGeneration: 0, permissionRevision: 0 };
 
 /**
  * The position of a command in a session. A session is the numbered commands of one client (section 6.3 of the Raft thesis).
  */
 export interface SessionStamp {
-  /**
-   * A random name that the client has chosen. By the name, the servers see that a repeated first command belongs to the same
-   * session.
-   */
+  /** The session's id. The client chooses it at random, so that servers can recognize a retry even of the first command. */
   readonly name: string;
   /** 1 for the session's first command, which opens the session. */
   readonly sequence: number;
   /** The client has the results of all commands up to this number: the servers may forget them. */
   readonly acknowledged: number;
-  /**
-   * The birth time of the session, in ms of lease time. Lease time is a clock of the cluster that runs only while a leader
-   * works. The client got this time from a server before the first command.
-   */
+  /** When the session was created, in ms on the cluster's lease clock. The client got this time from a server. */
   readonly bornMs: number;
 }
 
 /** The fields that all commands share. Each type of command is a subclass, which decodes the rest of the command. */
 export class CommandHead implements Author {
-  /**
-   * The time at which the leader proposed the command, in ms of lease time. Lease time is a clock of the cluster that runs
-   * only while a leader works.
-   */
+  /** When the leader proposed the command, in ms on the cluster's lease clock. */
   readonly timeMs: number;
   readonly principal: number;
   readonly userGeneration: number;
   readonly permissionRevision: number;
   readonly session: SessionStamp | undefined;
 
-  /** Reads the fields between the type and the body. Throws DecodeError. */
+  /** Decodes the time, author and session of a command. `reader` must be just past the type byte. Throws DecodeError. */
   constructor(reader: ByteReader) {
     const { source } = reader;
     const at = reader.pass(24);
@@ -70,7 +61,7 @@ export class CommandHead implements Author {
 }
 
 export const commandVersion = 3;
-/** The position of the type in an encoded command. The positions of the other fields follow. */
+/** The byte offsets of the head's fields in an encoded command. */
 export const typeOffset = 1;
 const timeOffset = 2;
 const principalOffset = 10;
@@ -100,7 +91,7 @@ export function encodeHead(writer: ByteWriter, type: number, head: CommandHead):
   writer.varint(session.bornMs);
 }
 
-/** Reads the version and returns the number of the type. Throws DecodeError for another version. */
+/** Reads a command's version byte and type byte, and returns the type. Throws DecodeError for an unknown version. */
 export function decodeTypeNumber(reader: ByteReader): number {
   const found = reader.u8();
   if (found !== commandVersion)
@@ -121,7 +112,7 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
   return stamp;
 }
 
-/** Checks the fields between the type and the body. Throws the same errors as CommandHead, but creates no objects. */
+/** Validates the fields that the constructor of `CommandHead` decodes. Throws the same errors, but creates no objects. */
 export function checkHead(reader: ByteReader): void {
   checkTime(reader.u53());
   reader.u32();

@@ -47,8 +47,8 @@ export type Command =
   | TestCommand;
 
 /**
- * The type of an encoded command. A transaction that uses leases or expiry has a type of its own. So the first bytes of each
- * command tell its level, and an older server answers that it is too old.
+ * The type of an encoded command. A transaction that uses leases or expiry is encoded as `timed-transaction`, so that the
+ * type byte alone determines which feature level a command needs. An older server can then reply that it is too old.
  */
 type EncodedType = Command["type"] | "timed-transaction";
 
@@ -71,10 +71,7 @@ const typeNumbers: Record<EncodedType, number> = {
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
-/**
- * The level that introduced each type. The level of a cluster is a number that only rises. It says which commands the log
- * may contain. So no log holds a command of a higher level than its cluster has.
- */
+/** The feature level that a cluster must have reached before its log may contain each type of command. */
 const typeLevels: Record<EncodedType, number> = {
   test: testLevel,
   put: 1,
@@ -89,10 +86,7 @@ const typeLevels: Record<EncodedType, number> = {
   expire: 3,
 };
 
-/**
- * For each number of a type, the level that introduced the type: the log of a cluster may contain the type only from this
- * level on. A number that this build does not know belongs to a later level, so it has the level Infinity.
- */
+/** `typeLevels`, indexed by a command's type byte. A type that this build does not know has the level Infinity. */
 const levelsByNumber = levelsInOrder();
 
 /** Returns the level that a cluster must have reached before its log may contain this command. */
@@ -105,8 +99,7 @@ export function levelOf(command: Command): number {
  * type of command that this build does not know.
  */
 export function levelOfType(bytes: Bytes): number {
-  // Bytes that are too short or of another version get level 1, so that the check of the level lets them pass. Then
-  // `decodeCommand` refuses them, with an exact message.
+  // Let a truncated command or an unknown version pass the level check: `decodeCommand` rejects it with a better message.
   if (bytes.length <= typeOffset || bytes[0] !== commandVersion) return 1;
   return levelsByNumber[bytes[typeOffset]!]!;
 }
@@ -139,17 +132,17 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
   }
 }
 
-/** Returns the encoded command that raises the level of the cluster: which commands and formats it may use. */
+/** Returns an encoded command that raises the cluster's feature level to `level`. */
 export function levelCommand(level: number): Bytes {
   const writer = new ByteWriter(32);
-  // Time 0: the command does not change lease time, the clock of the cluster.
+  // With `timeMs` 0, the command does not advance the cluster's lease clock.
   encodeCommand(writer, { type: "level", timeMs: 0, session: undefined, ...nobody, level });
   return writer.take();
 }
 
 /**
- * Returns the encoded command that makes this revision the oldest one that can be read. `timeMs` is the present lease
- * time, in ms.
+ * Returns an encoded command that discards the history before `revision`. `timeMs` is the current time on the cluster's
+ * lease clock.
  */
 export function compactCommand(revision: number, timeMs: number): Bytes {
   const writer = new ByteWriter(40);
@@ -171,7 +164,10 @@ export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
   return writer.take();
 }
 
-/** Returns the encoded command `expire`. `timeMs` is the present lease time, and `upToMs` the present wall time. */
+/**
+ * Returns an encoded `ExpireCommand`. Pass the current time twice: as `timeMs` on the cluster's lease clock, and as
+ * `upToMs` on its wall clock.
+ */
 export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
   const writer = new ByteWriter(48);
   encodeCommand(writer, { type: "expire", timeMs, session: undefined, ...nobody, upToMs, count });

@@ -2,10 +2,10 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { Lifetime } from "./key-record.ts";
 import type { Result } from "./result.ts";
 
-/** Gets each changed key of the store with its new value, or with undefined for a deleted key. */
+/** A callback for each store key that a command changes. `value` is undefined if the key was deleted. */
 export type OnChange = (key: Bytes, value: Bytes | undefined, lifetime: Lifetime) => void;
 
-/** To read or write this many bytes takes as long as one step. So it counts as one more step. */
+/** Long commands measure their work in steps (see `Execution`). Reading or writing this many bytes costs one extra step. */
 export const stepBytes = 4096;
 
 /**
@@ -17,10 +17,10 @@ export interface Execution {
   step(): boolean;
   /** How many bytes were read from the store so far. */
   readonly readBytes: number;
-  /** Changes the state. Call this after the last step, when the clock of the state has the time of the command. */
+  /** Writes the command's changes to the state. Call after the last `step`, with `State.clockMs` already advanced. */
   finish(changed: OnChange): Result;
-  /** `finish` has taken about as long as this many steps. */
+  /** The estimated cost of `finish`, as a number of `step` calls. Read it after `finish`. */
   readonly finishSteps: number;
-  /** Ends the command before its last step. The state does not change, and the iterators of the store are closed. */
+  /** Cancels an unfinished command and closes its store iterators. The state does not change. */
   abandon(): void;
 }

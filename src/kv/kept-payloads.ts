@@ -1,10 +1,7 @@
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
 import { keptPayloadOverheadBytes } from "./state-limits.ts";
 
-/**
- * An entry in the list of kept payloads. The payload is what a command has returned besides its status. The session of the
- * command keeps it, because the client may send the same command again.
- */
+/** Tracks one `Result.payload` that a session (`owner`) keeps in order to answer a retry of the command. */
 export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly owner: Owner;
   /** The command's number in its session. */
@@ -14,7 +11,7 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly bytes: number;
 }
 
-/** Returns a new entry for the list of kept payloads. The caller adds the entry to the list. */
+/** Creates an entry that is not in a list yet. Pass it to `KeptPayloads.add`. */
 export function newPayload<Owner>(
   owner: Owner,
   sequence: number,
@@ -25,9 +22,8 @@ export function newPayload<Owner>(
 }
 
 /**
- * The list of the payloads that all sessions keep, in the order of their log entries. A payload is what a command has
- * returned besides its status. The list counts how much memory the payloads take. The payloads themselves are in the
- * sessions.
+ * Tracks the size and log order of the result payloads that sessions keep for retries, so that the oldest can be evicted
+ * when they take too much memory. The payload bytes themselves stay in the sessions.
  */
 export class KeptPayloads<Owner> {
   readonly #inOrder = new LinkedList<KeptPayload<Owner>>();

@@ -5,8 +5,8 @@
  *     record   := value bytes, [0, lifetime], created varint, modified varint, count varint
  *     lifetime := flags u8 (1 lease, 2 expires), [lease id], [expires varint]
  *
- * `created` is never 0, so a 0 announces the lifetime. Example, the value "a", put once at revision 2, which expires at time
- * 300: 01 61 00 02 AC 02 02 02 01.
+ * `created` is never 0, so a 0 after the value means that `lifetime` follows. Example, the value "a", put once at revision
+ * 2, which expires at time 300: 01 61 00 02 AC 02 02 02 01.
  */
 
 import { type KeyRecord, type Lifetime, withLifetime } from "../leveldb/record.ts";
@@ -28,7 +28,7 @@ export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
   encodeLife(writer, record);
 }
 
-/** Writes the part of a record after the value. */
+/** Encodes a key's metadata, which follows its value: lease, expiry time, revisions and version count. */
 export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">): void {
   const { lease, expires } = record;
   if (lease !== undefined || expires !== undefined) {
@@ -52,7 +52,7 @@ export function decodeKeyRecord(reader: ByteReader): KeyRecord {
   );
 }
 
-/** Reads the part of a record between the value and `created`. Throws DecodeError. */
+/** Decodes the optional lease and expiry time of a key's record. Returns `endless` without them. Throws DecodeError. */
 export function decodeLifetime(reader: ByteReader): Lifetime {
   if (reader.source[reader.offset] !== lifetimeMark) return endless;
   const start = reader.pass(1);
@@ -68,8 +68,8 @@ export function decodeLifetime(reader: ByteReader): Lifetime {
 }
 
 /**
- * Returns a message without the lifetimes of its records, for a client that is too old to read them. `decode` reads the
- * whole message. A message that it cannot read is returned as it is.
+ * Strips the lease and expiry fields from all key records in `message`, for a client that is too old to decode them.
+ * `decode` must parse the whole message. If it throws DecodeError, the message is returned unchanged.
  */
 export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) => unknown): Bytes {
   const cutter = new LifetimeCutter(message);
@@ -82,12 +82,12 @@ export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) =>
   return cutter.kept();
 }
 
-/** A reader that collects the bytes between the lifetimes that `decodeLifetime` finds. */
+/** A reader that builds a copy of its input without lease and expiry fields. `decodeLifetime` marks them with `cutFrom`. */
 class LifetimeCutter extends ByteReader {
   readonly #parts: Bytes[] = [];
   #partStart = 0;
 
-  /** Leaves out the bytes from `start` to the present offset. */
+  /** Omits the bytes from `start` to the current offset from the result of `kept`. */
   cutFrom(start: number): void {
     this.#parts.push(this.source.subarray(this.#partStart, start));
     this.#partStart = this.offset;

@@ -15,7 +15,9 @@ export const leaseLevel = 3;
 /** The level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: number = supportedLevel + 1;
 
-/** Throws the error that `problemOfLevel` returns, if there is one. */
+/**
+ * Throws a KvraftError (LEVEL) if the feature level `level` is above `supported`. `what` names its owner in the message.
+ */
 export function checkLevel(what: string, level: number, supported: number): void {
   const problem = problemOfLevel(what, level, supported);
   if (problem !== undefined) throw problem;

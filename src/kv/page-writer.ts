@@ -6,27 +6,27 @@ import { userKey, userKeysEnd } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
 import type { Store, StoredRow } from "./store.ts";
 
-/** The limits of one page. A page may exceed them a little, so that it always makes progress. */
+/** The size and time limits for one page of a range read. They are soft: every page visits at least one key. */
 export interface PageLimits {
   /** The wanted maximum size of the page in bytes. Only a page with a single record may be larger. */
   readonly bytesMax: number;
-  /** Whether there is time for more steps. The page asks this after every few steps. */
+  /** Polled every few keys while a page is filled. Return false to finish the page early. */
   readonly hasTime: () => boolean;
 }
 
 /**
- * A page visits at most this many keys, deleted ones too. So a page ends also where `hasTime` is always true, as in the
- * simulator, whose time stands still during a calculation.
+ * One page of a range read scans at most this many keys, including tombstones. This bounds the work even if `hasTime` is
+ * always true, as in the simulator.
  */
 const visitsMax = 4096;
-/** A page asks for the time after this many visited keys. */
+/** A range read calls `PageLimits.hasTime` once per this many scanned keys. */
 const visitsPerCheck = 32;
 /** About how many bytes a row has besides its key and its value. */
 const rowOverheadBytes = 24;
 
 /**
  * Reads one page of a range-read from the store, and writes it to `output` as range-read.ts describes it. `revision` is the
- * present revision of the store. The read asks for this revision, for 0, or for an older revision that the store still has.
+ * present revision of the store. `read.revision` must be 0 (for the present one) or a revision that the store still has.
  */
 export function writePage(
   output: ByteWriter,
@@ -66,7 +66,7 @@ class PageWriter {
   readonly #start: number;
   #visits = 0;
 
-  /** `sequence` says which state to read; undefined for the present one. */
+  /** `sequence` is the revision to read at; undefined for the current one. */
   constructor(
     output: ByteWriter,
     store: Store,
@@ -149,7 +149,7 @@ class PageWriter {
     return undefined;
   }
 
-  /** Whether the read has as many rows as it wants. */
+  /** Whether the request's `limit` on the number of rows is reached. */
   get #isComplete(): boolean {
     return this.#read.limit > 0 && this.count >= this.#read.limit;
   }
@@ -158,7 +158,7 @@ class PageWriter {
     return mayVisit(this.#visits++, this.#output.length - this.#start, this.#limits);
   }
 
-  /** Counts a key, and writes its row. Returns false, and does nothing, when the page has no room for the row. */
+  /** Adds a key to the page and increments `count`. Returns false, and does nothing, if the key's row does not fit. */
   #found(key: Bytes, record: KeyRecord): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {
@@ -171,7 +171,7 @@ class PageWriter {
     return true;
   }
 
-  /** Does the same as `#found` for a row of the store, and creates no objects. A long scan spends most of its time here. */
+  /** Copies a stored row into the page; false if it does not fit. Like `#found`, but allocation-free, to speed up scans. */
   #copyRow(row: StoredRow): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {
@@ -190,7 +190,7 @@ class PageWriter {
     return true;
   }
 
-  /** Whether a row with a key and a value of this length together fits into the page. */
+  /** Whether a row with `length` bytes of key and value fits into the page. The first row always fits. */
   #hasRoomFor(length: number): boolean {
     if (this.count === 0) return true;
     const bytes = rowOverheadBytes + length;

@@ -32,13 +32,13 @@ export interface RangeRead {
   /** The maximum number of rows in all pages together; 0 for no limit. */
   readonly limit: number;
   /**
-   * The wanted maximum size of a page in bytes. The server has a maximum of its own, which also holds for 0. Only a page
-   * with a single record may be larger. A page may be small or empty although more pages follow.
+   * The wanted maximum size of a page in bytes. It is capped at the server's maximum, and 0 selects that maximum. Only a
+   * page with a single record may be larger. A page may be small or empty although more pages follow.
    */
   readonly bytesMax: number;
   /**
-   * A range, or a list of keys. The rows have the order of the list. A missing key has no row. For `versions`, this is a
-   * list with one key.
+   * The keys to read: a range or a list. For a list, rows come in list order and missing keys are left out. To read
+   * `versions`, pass a list with one key.
    */
   readonly keys: KeyRange | readonly Bytes[];
 }
@@ -47,7 +47,7 @@ export interface RangeRead {
 export interface PageRow {
   readonly key: Bytes;
   readonly record: KeyRecord | undefined;
-  /** Only among versions: the revision at which the key was deleted. */
+  /** The revision at which the key was deleted. Set only when a key's `versions` are read and this one is a deletion. */
   readonly deletedAt: number | undefined;
 }
 
@@ -55,16 +55,17 @@ export interface Page {
   /** The revision of the state that the page was read from. All pages of one read have the same revision. */
   readonly revision: number;
   readonly rows: readonly PageRow[];
-  /** The number of keys that were found for this page, also when only their number was asked for. */
+  /** The number of keys found for this page. Also set for a `count` read, which returns no rows. */
   readonly count: number;
   /** The encoded request for the next page; undefined when this is the last page. */
   readonly next: Bytes | undefined;
 }
 
-/** A list may have at most this many keys. To read more keys, send several requests with the same revision. */
+/** One `RangeRead` may list at most this many keys. To read more, send several requests with the same revision. */
 export const listKeysMax = visitedKeysMax;
 /**
- * The maximum length of an encoded range-read. So the largest record and the request for the next page fit into one reply.
+ * The maximum size of an encoded `RangeRead`. A reply contains the request for the next page, and must still have room for
+ * the largest record.
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 

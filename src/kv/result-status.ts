@@ -57,7 +57,7 @@ export const statuses = [
 
 export type Status = (typeof statuses)[number];
 
-/** Whether a command with this status was applied. If so, the next command of the session needs the next number. */
+/** For each status, whether it means that the command was applied and has used up its sequence number in the session. */
 const decided = {
   OK: true,
   ErrNoKey: true,
@@ -100,8 +100,8 @@ export function statusOf(number: number): Status | undefined {
 }
 
 /**
- * Whether a command with this status was applied, with success or with a failure. Then the client must not send it again.
- * With a new number in the session, it would be applied a second time.
+ * Whether a command with this status was applied, with success or with a failure. Such a result is final: resending the
+ * command with a new sequence number would apply it twice.
  */
 export function isDecided(status: Status): status is DecidedStatus {
   return decided[status];

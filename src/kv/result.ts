@@ -22,7 +22,7 @@ export function plainResult(status: Status, revision: number): Result {
   return { status, revision, payload: emptyBytes };
 }
 
-/** result := status u8, revision varint, payload bytes */
+/** Encodes a result as: status u8, revision varint, payload bytes. */
 export function encodeResult(writer: ByteWriter, result: Result): void {
   writer.u8(statusNumber(result.status));
   writer.varint(result.revision);

@@ -36,19 +36,16 @@ interface KeptResult {
 
 interface Session {
   readonly name: string;
-  /** The number of the user who has opened the session. Other users get no answers from it. */
+  /** The id of the user who opened the session. Commands of other users get ErrSessionEnded. */
   readonly principal: number;
   readonly bornMs: number;
-  /**
-   * The lease time of the last command, in ms; at least `bornMs`. Lease time is a clock of the cluster that runs only while
-   * a leader works.
-   */
+  /** When the session's last command was applied, in ms on the cluster's lease clock; at least `bornMs`. */
   activeMs: number;
   /** The log index of the last command. `load` sorts the sessions by it. */
   activeIndex: number;
   /** Sequence number of the last command that was applied. */
   last: number;
-  /** The results of the commands `first` to `last`. The client has acknowledged the results before `first`. */
+  /** The sequence number of `results[0]`. Earlier results were acknowledged by the client and dropped. */
   first: number;
   results: KeptResult[];
   /**
@@ -59,12 +56,12 @@ interface Session {
   /** Whether the store has a record of the session. */
   isStored: boolean;
   hasEnded: boolean;
-  /** The session's places in the lists `#byActivity` and `#byChange` of the table. */
+  /** The session's nodes in the linked lists `#byActivity` and `#byChange` of `SessionTable`. */
   readonly byActivity: Place;
   readonly byChange: Place;
 }
 
-/** A session's place in a list. */
+/** A linked-list node that points to a session. */
 interface Place extends Linked<Place> {
   readonly session: Session;
 }
@@ -75,10 +72,7 @@ export interface SessionChange {
   readonly record: Bytes | undefined;
 }
 
-/**
- * When a session opens, at most this many expired sessions are removed. To remove thousands of them at once would take
- * too long. It is more than one, so that the table shrinks.
- */
+/** Opening a session removes up to this many expired ones: enough to shrink the table, and few enough to stay fast. */
 const expiredPerOpening = 8;
 
 /**
@@ -101,14 +95,13 @@ export class SessionTable {
   /** All sessions, in the order of their last commands. */
   readonly #byActivity = new LinkedList<Place>();
   /**
-   * The sessions whose stored records are out of date. An ended session stays in this list until `takeChanges` has returned
-   * the deletion of its record. A new session with the same name comes later in the list, so its record is written after the
-   * deletion.
+   * Sessions with changes that are not stored yet. This includes ended sessions whose record must still be deleted. If a
+   * new session reuses such a name, it comes later in the list, so its record is written after the deletion.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
-   * No session opens that was born at this lease time (in ms) or earlier. The full table may have removed such a session.
-   * Then it does not know any more which commands of the session were applied.
+   * The highest `bornMs` of all sessions evicted from the full table. Only sessions created later may open. Otherwise an
+   * evicted session could reopen and apply a command twice.
    */
   #bornFloorMs: number;
   readonly #payloads = new KeptPayloads<Session>();
@@ -149,7 +142,7 @@ export class SessionTable {
     return result === undefined ? ended : { kind: "duplicate", result: resultOf(result) };
   }
 
-  /** Records the result of a command that was applied. Before that, `admit` has returned `apply` for the command. */
+  /** Records the result of an applied command, for retries. `admit` must have returned `apply` for the command. */
   record(stamp: SessionStamp, principal: number, index: number, clockMs: number, result: Result): void {
     let session = this.#sessions.get(stamp.name);
     if (session !== undefined && isExpired(session, clockMs)) {
@@ -176,7 +169,7 @@ export class SessionTable {
     if (!session.byChange.isListed) this.#byChange.add(session.byChange);
   }
 
-  /** Returns sessions that have changed, at most `countMax` of them. Each change is returned only once. */
+  /** Dequeues up to `countMax` session changes that are not stored yet. The caller must write them to the store. */
   takeChanges(countMax = Number.POSITIVE_INFINITY): SessionChange[] {
     const changes: SessionChange[] = [];
     for (const place of this.#byChange) {
@@ -211,7 +204,7 @@ export class SessionTable {
     while (payloads.length > 0 && payloads[0]!.sequence < first) this.#payloads.remove(payloads.shift()!);
   }
 
-  /** Returns a result as the session keeps it. Leaves out a payload of more than `keptPayloadBytesMax` bytes. */
+  /** Returns a copy of a result to keep for retries. Drops a payload of more than `keptPayloadBytesMax` bytes. */
   #keepPayload(session: Session, index: number, { status, revision, payload }: Result): KeptResult {
     if (payload.length > keptPayloadBytesMax) return { status, revision, payload: undefined };
     const place = newPayload(session, session.last, index, payload.length);
@@ -251,8 +244,8 @@ export class SessionTable {
   }
 
   /**
-   * Removes a session from the full table before its time is over. The table then forgets which commands of the session were
-   * applied. So from now on no session with the same birth time or an earlier one may open.
+   * Evicts an unexpired session to make room. Raises `#bornFloorMs`, so that a late retry cannot reopen the session and be
+   * applied twice.
    */
   #evict(session: Session): void {
     this.#bornFloorMs = Math.max(this.#bornFloorMs, session.bornMs);
@@ -292,7 +285,7 @@ function resultOf({ status, revision, payload }: KeptResult): Result {
 }
 
 const sessionVersion = 2;
-/** This value in the place of a payload's length means that the session has not kept the payload. */
+/** In an encoded session, this value in a payload's length field means that the payload was dropped. */
 const goneMark = 1;
 
 /**
@@ -345,10 +338,7 @@ function decodeSession(name: string, record: Bytes): Session {
   return session;
 }
 
-/**
- * Reads the result of one command and adds it to the session. If the result has a payload (the bytes that the command
- * returned), also adds an entry to `session.payloads`. Later `load` adds these entries to the table's list.
- */
+/** Decodes one stored result and appends it to `session.results`. A kept payload is also listed in `session.payloads`. */
 function decodeKeptResult(reader: ByteReader, session: Session, sequence: number): void {
   const status = statusOf(reader.u8());
   if (status === undefined) throw new DecodeError("a session has a result with an unknown status");

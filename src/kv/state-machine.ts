@@ -53,9 +53,8 @@ interface Running {
 }
 
 /**
- * After this many steps of long commands, `applyCommand` returns, even if the command is not finished. So its caller can
- * look at the clock, and go on in a later turn of the event loop. A step looks at one key of the store. All these steps
- * together take less than a millisecond.
+ * `applyCommand` pauses a long command, such as a transaction, after this many steps, so that the caller can yield to the
+ * event loop. A step visits one key of the store. This many steps take less than a millisecond.
  */
 const sliceSteps = 256;
 
@@ -73,7 +72,7 @@ export class StateMachine {
   #sessions = new SessionTable();
   #applied = 0;
   #hash = 0;
-  /** The long command that has begun and is not applied yet. Until its end no other entry is applied. */
+  /** The command that is paused between two steps, if any. No other entry is applied until it finishes. */
   #running: Running | undefined;
   /** How many more steps long commands may make before the caller gets control again: see `sliceSteps`. */
   #stepsLeft = sliceSteps;
@@ -143,15 +142,15 @@ export class StateMachine {
   }
 
   /**
-   * Returns the revision that the state had at this lease time, or a slightly older one. Never returns less than
-   * `compactRevision`.
+   * Returns the revision that was current at `timeMs` on the cluster's lease clock, or a slightly older one. Never returns
+   * less than `compactRevision`.
    */
   revisionAt(timeMs: number): number {
     if (this.#state.events.lastChangeMs <= timeMs) return this.revision;
     return this.#findRow((row) => row.timeMs <= timeMs);
   }
 
-  /** Returns the approximate lease time of a revision, in ms. Requires a revision that can be read. */
+  /** Returns roughly when `revision` was written, in ms on the cluster's lease clock. It must not be compacted away. */
   timeOf(revision: number): number {
     return this.#state.events.timeOf(revision) ?? this.clockMs;
   }
@@ -165,14 +164,14 @@ export class StateMachine {
     return this.#findRow((row) => all - row.bytesBefore >= bytes);
   }
 
-  /** The lease time of the last command, in ms. Lease time runs only while a leader works, and never goes back. */
+  /** The cluster's lease clock as of the last applied command, in ms. It never goes back. */
   get clockMs(): number {
     return this.#state.clockMs;
   }
 
   /**
-   * Wall time minus lease time, in ms. Lease time is a clock of the cluster that runs only while a leader works. Only clock
-   * commands change the difference, so it is the same on all replicas.
+   * Add this to a lease clock reading to get the wall time, in ms. Only the command `clock` changes it, so it is the same
+   * on all replicas.
    */
   get wallOffsetMs(): number {
     return this.#state.wallOffsetMs;
@@ -197,7 +196,7 @@ export class StateMachine {
     return this.#state.boots;
   }
 
-  /** How many times `boots` has changed. With this number a caller sees whether it has to read `boots` again. */
+  /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
   get bootsChanges(): number {
     return this.#state.bootsChanges;
   }
@@ -216,10 +215,11 @@ export class StateMachine {
   }
 
   /**
-   * Applies the command of entry `index`, and returns its result. Returns undefined when the command is long and not
-   * finished. Then the caller has to call `continueCommand`, in this turn of the event loop or in a later one, before it
-   * applies anything else. Until the command is finished, the state does not change. A command that cannot be decoded stops
-   * the node. It must not be skipped, because replicas with a later build may know the command and apply it.
+   * Applies the command of entry `index`, and returns its result. Returns undefined if a long command has paused, with the
+   * state still unchanged. Then call `continueCommand` until it returns a result, before applying anything else.
+   *
+   * Throws FORMAT, which stops the node, if the command cannot be decoded. Skipping it would make this replica diverge from
+   * newer builds that can apply it.
    */
   applyCommand(index: number, data: Bytes): Result | undefined {
     this.#checkNext(index);
@@ -286,14 +286,15 @@ export class StateMachine {
     return this.#state.store.getRecord(userKey(key), { sequence: revision });
   }
 
-  /** Sets the one listener that learns of all later events. */
+  /** Registers the listener for future changes of keys. It replaces the previous listener. */
   listen(listener: HistoryListener): void {
     this.#state.events.listener = listener;
   }
 
   /**
    * Reads one page of many keys, and writes it to `output`. Requires a revision from `compactRevision` to the present one,
-   * or 0 for the present state. A page of leases counts their remaining times from the lease time `leaseMs`.
+   * or 0 for the present state. When leases are listed, their remaining times are measured from `leaseMs` on the cluster's
+   * lease clock.
    */
   writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
@@ -304,9 +305,9 @@ export class StateMachine {
   }
 
   /**
-   * Yields the changes of all revisions from this one up to the present one. Changes during the loop are left out. The
-   * caller must read to the end or call `return`. Until then the store keeps old files. Requires a revision above
-   * `compactRevision`. Throws a KvraftError (CORRUPTION) when events are missing.
+   * Yields the events from `revision`, which must be above `compactRevision`, to the revision that is current at the call.
+   * Exhaust the generator or call `return`: until then it pins files of the store. Throws a KvraftError (CORRUPTION) if
+   * events are missing.
    */
   eventsFrom(revision: number): Generator<Event, void, undefined> {
     const { events, revision: last } = this.#state;
@@ -361,7 +362,7 @@ export class StateMachine {
     this.#hash = mix(this.#hash, index);
   }
 
-  /** Adds the command and its result to the hash, and returns the result. */
+  /** Mixes a command and its result into the rolling hash that replicas compare, and returns the result. */
   #noteResult(data: Bytes, result: Result): Result {
     const { status, revision, payload } = result;
     this.#hash = mix(mix(crc32(data, this.#hash), statusNumber(status)), revision);
@@ -424,10 +425,7 @@ function execute(state: State, command: Exclude<Command, LongCommand>): Result {
   }
 }
 
-/**
- * Returns the hash after a number was added to it. Two different hashes stay different when the same number is added to
- * both.
- */
+/** Mixes `value` into a rolling hash. Two different hashes stay different when the same value is mixed into both. */
 function mix(hash: number, value: number): number {
   const folded = (value ^ Math.floor(value / 0x1_0000_0000)) >>> 0;
   return Math.imul(hash ^ folded, 0x9e37_79b1) >>> 0;
@@ -465,7 +463,7 @@ interface Meta {
   readonly compactRevision: number;
   /** The approximate size of all changes since the history began, in bytes. */
   readonly historyBytes: number;
-  /** Where the next walk through the expiry index begins: see `ExpiryIndex`. */
+  /** The store key at which the next scan for expired keys starts: see `ExpiryIndex.walkFrom`. */
   readonly walkFrom: Bytes;
 }
 
@@ -475,7 +473,7 @@ interface Meta {
  * history := compactRevision varint, historyBytes varint            from level 2 on
  * expiry  := walkFrom bytes                                         from level 3 on
  *
- * At each level the record stays as it was, so that the builds of this level can still be used.
+ * New fields are written only from their feature level on, so older builds can read the record until the level rises.
  */
 export function encodeMeta(meta: Meta): Bytes {
   const writer = new ByteWriter(32);

@@ -18,22 +18,22 @@ export interface State {
   revision: number;
   /** The oldest revision that can be read. */
   compactRevision: number;
-  /** Which keys were changed by which revision. From level 2 on, each change of a key is noted there. */
+  /** The history of which keys each revision has changed. Recorded from feature level 2 on. */
   readonly events: EventLog;
   readonly leases: LeaseTable;
-  /** Tells when to look at the keys that have a time to live. */
+  /** The keys that have a time to live, sorted by approximate expiry time. */
   readonly expiries: ExpiryIndex;
-  /** The lease time of the last command, in ms. Lease time runs only while a leader works, and never goes back. */
+  /** The cluster's lease clock as of the last applied command, in ms. It never goes back. */
   clockMs: number;
-  /** Wall time minus lease time, in ms. Lease time is a clock of the cluster that runs only while a leader works. */
+  /** Add this to `clockMs` to get the cluster's wall time, in ms since 1970. */
   wallOffsetMs: number;
   /** For each node id, the last start of the node's process (boot) that a leader has accepted: see boots.ts. */
   boots: Map<string, BootRow>;
-  /** How many times `boots` has changed. With this number a caller sees whether it has to read `boots` again. */
+  /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
   bootsChanges: number;
 }
 
-/** Returns the state of an empty database, without the content of the store. */
+/** Returns the state of an empty database. It does not load anything from `store`. */
 export function emptyState(store: Store, supportedLevel: number): State {
   const clocks = { clockMs: 0, wallOffsetMs: 0 };
   return Object.assign(clocks, {
@@ -43,7 +43,9 @@ export function emptyState(store: Store, supportedLevel: number): State {
   });
 }
 
-/** Returns the wall time of the next command, which carries the lease time `timeMs`, in ms since 1970. */
+/**
+ * Converts a command's lease clock timestamp to wall time, in ms since 1970. A timestamp below `clockMs` is raised to it.
+ */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;
 }

@@ -12,7 +12,7 @@ export interface Store {
   versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;
   delete(key: Bytes, sequence: number): void;
-  /** Makes this the oldest sequence number at which the store can be read. Does nothing if the present one is higher. */
+  /** Makes `sequence` the oldest sequence number at which the store can be read. Never lowers that bound. */
   raiseHistoryFloor(sequence: number): void;
   /** With `showsDeletions` the iterator also visits deleted keys. Otherwise it skips them. */
   newIterator(options?: AtSequence & StoreIteratorOptions): StoreIterator;
@@ -25,7 +25,7 @@ export interface AtSequence {
 
 export interface StoreIteratorOptions {
   readonly showsDeletions?: boolean;
-  /** If true, nobody may use the keys and values after the iterator is closed. Use it for long scans. */
+  /** Recycles the iterator's buffers, for long scans. Its keys and values become invalid when it is closed. */
   readonly reusesMemory?: boolean;
 }
 

@@ -8,10 +8,7 @@ import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/**
- * Adds boots to the state. A boot is one start of a server's process. A leader has accepted these boots before, as
- * ../boots.ts describes.
- */
+/** Records in the replicated state which boots (server starts) the leader has accepted. ../boots.ts says why. */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";
   /** The encoded boots (starts of server processes): see ../boots.ts. */

@@ -4,10 +4,7 @@ import { CommandHead, checkTime } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/**
- * Sets the wall time of the cluster. The state stores only its difference from lease time, the clock that all commands
- * carry. Lease time runs only while a leader works.
- */
+/** Sets the cluster's wall clock. The state stores it as an offset from the lease clock, which commands advance. */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";
   /** The wall time at which the leader proposed this command, in ms since 1970. */

@@ -28,8 +28,8 @@ export function checkCompact(reader: ByteReader): void {
 }
 
 /**
- * Raises `compactRevision`. A revision that is gone already, or does not exist yet, changes nothing, and the status is
- * ErrRevision.
+ * Discards the history before `command.revision`. If that revision is already discarded or does not exist yet, changes
+ * nothing and returns ErrRevision.
  */
 export function executeCompact(state: State, command: CompactCommand): Result {
   const revision = command.revision === 0 ? state.revision : command.revision;

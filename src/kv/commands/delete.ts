@@ -1,4 +1,4 @@
-/** delete := key bytes */
+/** Deletes one key. The encoded body is: key bytes. */
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";

@@ -6,12 +6,12 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.t
 import { CommandHead } from "../command-head.ts";
 import { expireCountMax } from "../state-limits.ts";
 
-/** Ends leases whose deadline has passed, and keys whose time to live is over: see ../expiry/expire-execution.ts. */
+/** Deletes expired leases and expired keys: see ../expiry/expire-execution.ts. */
 export class ExpireCommand extends CommandHead {
   readonly type = "expire";
-  /** Keys expire up to this wall time, in ms since 1970, but never beyond the wall time of the command itself. */
+  /** The cutoff for expired keys, in ms since 1970. It is capped at the cluster's wall time when the command is applied. */
   readonly upToMs: number;
-  /** How many leases and keys the command may look at. */
+  /** Limits the work of this command: how many leases and keys it may check for expiry. */
   readonly count: number;
 
   constructor(reader: ByteReader) {

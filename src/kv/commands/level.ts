@@ -26,8 +26,8 @@ export function checkLevelCommand(reader: ByteReader): void {
 }
 
 /**
- * Raises the level of the state, and never lowers it. The history begins with the level that introduced it. Throws LEVEL
- * when this build does not support the new level: then the node stops.
+ * Raises the feature level of the state, and never lowers it. On reaching `historyLevel`, the state starts to keep old
+ * revisions. Throws LEVEL, which stops the node, if this build does not support the new level.
  */
 export function executeLevel(state: State, { level }: LevelCommand): Result {
   checkLevel("the state of the cluster", level, state.supportedLevel);

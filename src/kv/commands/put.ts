@@ -1,4 +1,4 @@
-/** put := key bytes, value bytes */
+/** Sets the value of one key. The encoded body is: key bytes, value bytes. */
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";

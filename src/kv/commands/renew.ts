@@ -23,7 +23,7 @@ export interface Renewal {
   readonly ids: Bytes;
 }
 
-/** Gives leases their whole time to live again, from the time of this command on. It makes no revision. */
+/** Resets the deadline of each lease to the command's time plus the lease's time to live. The revision stays the same. */
 export class RenewCommand extends CommandHead {
   readonly type = "renew";
   readonly renewals: readonly Renewal[];
@@ -42,7 +42,7 @@ export function encodeRenew(writer: ByteWriter, { renewals }: RenewCommand): voi
   }
 }
 
-/** Throws DecodeError. */
+/** Decodes the body of a `renew` command. Throws DecodeError if it is malformed or has more than `renewalsMax` leases. */
 export function decodeRenewals(reader: ByteReader): Renewal[] {
   const renewals: Renewal[] = [];
   let leases = 0;
@@ -59,7 +59,10 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
   return renewals;
 }
 
-/** Does all its work in `finish`. It is an Execution so that many such commands do not all run in one turn. */
+/**
+ * Applies a `renew` command. All the work happens in `finish`. As an `Execution` it reports its cost, which lets the state
+ * machine pause in a long series of such commands instead of blocking the event loop.
+ */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;
   finishSteps = 0;

@@ -8,7 +8,7 @@ import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Changes nothing. */
+/** A no-op that needs `testLevel`. Tests use it to check upgrades to a future feature level. */
 export class TestCommand extends CommandHead {
   readonly type = "test";
 }

@@ -1,4 +1,4 @@
-/** The body is a transaction as ../transaction/transaction.ts describes it. */
+/** A command that runs one transaction. ../transaction/transaction.ts describes the encoding. */
 
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
@@ -71,14 +71,14 @@ export class TransactionExecution implements Execution {
   }
 }
 
-/** Returns the payload. Most payloads are short, and a copy of a short one takes less time than a view. */
+/** Returns the encoded results of a transaction. Short results are copied, which is faster than creating a view. */
 function payloadOf({ payload }: TransactionSteps): Bytes {
   return payload.length < shortBytes ? payload.copy() : payload.take();
 }
 
 const shortBytes = 1024;
 
-/** Tells the table of leases and the expiry index about the changed keys. */
+/** Updates the lease table and the expiry index with the new lease and expiry time of each changed key. */
 function noteLifetimes(
   { leases, expiries, revision, clockMs, wallOffsetMs }: State,
   changes: readonly Change[],
@@ -91,7 +91,7 @@ function noteLifetimes(
   }
 }
 
-/** Adds the events of a transaction. All of them have the present revision. */
+/** Appends an event to the history for each key that a transaction has changed, all at the current revision. */
 function noteChanges({ events, revision }: State, changes: readonly Change[]): void {
   for (let at = 0; at < changes.length; at++) {
     const { userKey, value } = changes[at]!;

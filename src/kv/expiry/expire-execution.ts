@@ -11,8 +11,8 @@ import type { StoreIterator } from "../store.ts";
 import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
 
 /**
- * Applies the command `expire`. Its steps walk the due rows of the expiry index. Then `finish` deletes the expired keys, and
- * the due leases with their keys. All deletions have one revision.
+ * Applies the command `expire`. Each `step` reads one row of the expiry index to find expired keys. `finish` then deletes
+ * these keys, and the expired leases with their keys, all in one revision.
  */
 export class ExpireExecution implements Execution {
   readBytes = 0;
@@ -20,16 +20,19 @@ export class ExpireExecution implements Execution {
   readonly #state: State;
   readonly #count: number;
   readonly #upToMs: number;
-  /** How many rows the walk may take. When leases are due, too, half of the count is left for them. */
+  /** The maximum number of expiry index rows to process: `#count`, or half of it if expired leases are waiting, too. */
   readonly #rowsMax: number;
-  /** Undefined when no row is due. */
+  /** Scans the expiry index. Undefined if the index has no row at or before `#upToMs`. */
   readonly #iterator: StoreIterator | undefined;
-  /** The rows that the walk has taken, and the first row after them. */
+  /** The processed rows of the expiry index, which `finish` deletes. The next `expire` resumes at `#nextRow`. */
   readonly #rows: Bytes[] = [];
   #nextRow: Bytes;
-  /** The keys whose time is over, by their names. Several rows may lead to one key. */
+  /** The expired keys found so far, by `nameOf(key)`. It is a map because the expiry index may list a key several times. */
   readonly #expired = new Map<string, Bytes>();
-  /** The keys whose rows were due early, because the time of a row is rounded down. */
+  /**
+   * Keys that the scan reached before they expire, because the expiry index rounds times down. `finish` indexes them again
+   * with their exact times.
+   */
   readonly #early: { readonly key: Bytes; readonly expires: number }[] = [];
 
   constructor(state: State, { timeMs, upToMs, count }: ExpireCommand) {
@@ -48,7 +51,7 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // Each replica removes deleted rows at another time. So they must not count, and the walk must not stop at one.
+    // All replicas must stop at the same row, but each purges tombstones at a different time. So ignore tombstones.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);
@@ -99,7 +102,7 @@ export class ExpireExecution implements Execution {
     return true;
   }
 
-  /** Removes due leases, the earliest first, and appends their keys to `keys`. A lease always ends with all its keys. */
+  /** Removes expired leases, earliest first, up to the command's work limit. Appends all their keys to `keys`. */
   #endLeases(keys: Bytes[]): void {
     const { leases, clockMs, revision } = this.#state;
     let [count, bytes] = [this.#rows.length, 0];

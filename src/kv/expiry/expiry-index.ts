@@ -1,5 +1,5 @@
 /**
- * The expiry index tells when to look at a key with a time to live. Its rows are in the store, in the order of their times.
+ * The expiry index lists the keys that have a time to live, sorted by approximate expiry time. Its rows are in the store.
  *
  *     "t", timeMs u64 (big endian), key   ->  spanBits u8
  *
@@ -14,10 +14,10 @@ import { expiryPrefix } from "../keys.ts";
 import type { Store } from "../store.ts";
 
 const keyOffset = 9;
-/** The span of a row is at most this part of the key's remaining time. */
+/** The index rounds an expiry time down by at most the key's remaining time to live divided by this number. */
 const spansPerTtl = 16;
 
-/** A place before all rows. A walk can begin there when the first row is not known. */
+/** The lowest possible key of the expiry index. A scan starts here when the first row is not known. */
 export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
 
 export class ExpiryIndex {
@@ -30,20 +30,20 @@ export class ExpiryIndex {
   }
 
   /**
-   * No row comes before this key of the store. Empty when there are no rows. A walk begins here, so that it does not pass
-   * the rows that earlier walks have deleted. This key is a part of the replicated state.
+   * The store key at which the next scan of the expiry index starts, so that it skips the tombstones of earlier scans. No
+   * live row comes before it. Empty if the index is empty. It is part of the replicated state.
    */
   get walkFrom(): Bytes {
     return this.#walkFrom;
   }
 
-  /** Throws DecodeError when no row can have this key. */
+  /** Throws DecodeError if `row` is neither empty nor a valid key of the expiry index. */
   set walkFrom(row: Bytes) {
     this.#firstMs = row.length === 0 ? Number.POSITIVE_INFINITY : timeOfRow(row);
     this.#walkFrom = row;
   }
 
-  /** No key expires before this wall time, in ms. Infinity when there are no rows. */
+  /** No key expires before this wall time, in ms. Infinity if the index is empty. */
   get firstMs(): number {
     return this.#firstMs;
   }
@@ -54,8 +54,8 @@ export class ExpiryIndex {
 
   /**
    * Adds a row for a key that expires at the wall time `expires`. The time is rounded down by up to a sixteenth of
-   * `remainingMs`, so that frequent puts of one key share few rows. The steps of the rounding begin at another time for
-   * each key. Otherwise the rows of all puts of an hour could become due at one moment.
+   * `remainingMs`, so that frequent puts of one key share few rows. The key's hash shifts the rounding boundaries, so that
+   * the rows of many keys do not all become due at once.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];
@@ -66,7 +66,7 @@ export class ExpiryIndex {
   }
 }
 
-/** Returns the wall time in the key of a row, in ms. Throws DecodeError. */
+/** Extracts the wall time, in ms, from a key of the expiry index. Throws DecodeError. */
 export function timeOfRow(row: Bytes): number {
   if (row[0] !== expiryPrefix || row.length < keyOffset)
     throw new DecodeError("a row of the expiry index has no time");
@@ -75,12 +75,12 @@ export function timeOfRow(row: Bytes): number {
   return timeMs;
 }
 
-/** Returns the client's key in the key of a row. For a short key, a copy takes less time than a view. */
+/** Extracts the client's key from a key of the expiry index. It copies: for short keys that is faster than a view. */
 export function keyOfRow(row: Bytes): Bytes {
   return row.slice(keyOffset);
 }
 
-/** Whether a row with this key and value stands for the wall time `expires`. */
+/** Whether the wall time `expires` lies in the time span of the expiry index row with the key `row` and this `value`. */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);
   return afterMs >= 0 && afterMs < 2 ** value[0]!;

@@ -15,12 +15,12 @@ import {
   writeRowHead,
 } from "./event-row.ts";
 
-/** A row ends after this many revisions. */
+/** One row of the store holds the events of at most this many revisions. */
 const rowRevisionsMax = 64;
-/** A row gets no more events when its changes have this many bytes, or when it is this old (ms). */
+/** A new row of events starts when the current one describes this many bytes of writes, or is `rowMsMax` old. */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
-/** A row ends before it has more bytes than this. Only a row with a single event may be larger. */
+/** The approximate maximum size of an encoded row of events. A row with a single event may be larger. */
 export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
@@ -31,37 +31,39 @@ export interface Clocks {
   readonly wallOffsetMs: number;
 }
 
-/** Learns at once what happens to the history. It must not change the state. */
+/** Synchronous callbacks for changes of the key history, used by watches. They must not change the state. */
 export interface HistoryListener {
-  /** A command that is being applied changes a key. `key` is valid only during the call. */
+  /** Called for each key that a command changes. `key` is valid only during the call. */
   changed(revision: number, kind: EventKind, key: Bytes): void;
-  /** This revision is about to become the oldest one that can be read. */
+  /** Called just before the history older than `revision` is discarded. */
   compacting(revision: number): void;
-  /** A newer state has replaced the state with `oldRevision`. The events in between are only in the store. */
+  /**
+   * Called after a snapshot has replaced the state at `oldRevision`. `changed` is not called for the skipped revisions:
+   * their events must be read from the store.
+   */
   replaced(oldRevision: number): void;
 }
 
 /**
- * Notes each change of a key, in groups that become rows of the store (event-row.ts). The newest group is in memory.
- * `save` writes it to the store before each flush, and a restart reads it back. So a put costs a few bytes in memory, and
- * one put in 64 writes a row.
+ * Records an event for each change of a key. To keep puts cheap, it buffers the events of up to 64 revisions and stores
+ * them as one row (event-row.ts). `save` writes the unfinished row before each flush, and `load` reads it back.
  */
 export class EventLog {
   listener: HistoryListener | undefined = undefined;
   readonly #store: Store;
   readonly #clocks: Clocks;
-  /** The row of the open group. Empty when the next event begins a group. */
+  /** The encoded row to which new events are appended. Empty if the next event starts a new row. */
   readonly #row = new ByteWriter(rowBytesMax);
   #place: RowPlace = { revision: 0, part: 0 };
-  /** The head of the open group's row. */
+  /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** The number of revisions in the open group that have all their events. */
+  /** The number of complete revisions in `#row`. */
   #revisions = 0;
-  /** The newest revision with several events. If they do not fit into one row, the next row continues the revision. */
+  /** The newest revision with more than one event. `#begin` uses it to detect that a new row starts in mid-revision. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;
-  /** Whether the store has the present row. */
+  /** False while `#row` has events that are not written to the store yet. */
   #isSaved = true;
 
   constructor(store: Store, clocks: Clocks) {
@@ -74,17 +76,14 @@ export class EventLog {
     return this.#bytes;
   }
 
-  /**
-   * The lease time of the last change, in ms. After a restart it is the lease time of the last command, until the next
-   * change.
-   */
+  /** When a key last changed, in ms on the cluster's lease clock. `load` resets it to the time of the last command. */
   get lastChangeMs(): number {
     return this.#lastChangeMs;
   }
 
   /**
-   * Reads the last row of the store, so that new events can be added to it. `bytes` is the saved value of the property
-   * `bytes`. Throws DecodeError when the last row is damaged.
+   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` restores `this.bytes`.
+   * Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
@@ -103,17 +102,17 @@ export class EventLog {
     this.#row.raw(last.row);
   }
 
-  /** Notes the put of a key. It is the only change of this revision. */
+  /** Records the event of a revision that consists of a single put. */
   put(revision: number, key: Bytes, valueBytes: number): void {
     this.#add(revision, put | lastFlag, key, valueBytes);
   }
 
-  /** Notes a change. `isLast`: the revision has no more changes. A deleted key has no value, so `valueBytes` is 0. */
+  /** Records one event. `isLast` marks the last event of its revision. `valueBytes` is 0 for a deletion. */
   add(revision: number, kind: EventKind, key: Bytes, valueBytes: number, isLast: boolean): void {
     this.#add(revision, eventKinds.indexOf(kind) | (isLast ? lastFlag : 0), key, valueBytes);
   }
 
-  /** Writes the open group to the store. Later changes still belong to this group. `revision` is the present one. */
+  /** Writes the buffered row of events to the store, at the current `revision`. Later events may still join that row. */
   save(revision: number): void {
     if (this.#isSaved) return;
     this.#store.put(eventRowKey(this.#place), this.#row.view(), revision);
@@ -121,8 +120,8 @@ export class EventLog {
   }
 
   /**
-   * Returns the lease time at which the row with this revision begins, in ms. Returns undefined when there are no
-   * events.
+   * Returns roughly when `revision` was written, in ms on the cluster's lease clock: the time of the first event in its
+   * row. Returns undefined if there are no events.
    */
   timeOf(revision: number): number | undefined {
     const iterator = newEventIterator(this.#store);
@@ -134,8 +133,8 @@ export class EventLog {
   }
 
   /**
-   * Finds the newest row that is old enough, with a binary search from `first` to `last`. Returns its first revision, or
-   * undefined when no row is old enough. Requires that all rows before an old one are old, too.
+   * Binary-searches the revisions `first` to `last` for the newest row of events that satisfies `isOld`. Returns the row's
+   * first revision, or undefined. If `isOld` is true for a row, it must be true for all earlier rows.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);
@@ -159,8 +158,8 @@ export class EventLog {
   }
 
   /**
-   * Yields the events of the revisions from `first` to `last`, the present revision. Changes during the loop are left
-   * out. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
+   * Yields the events of the revisions from `first` to `last`, which must be the current revision. Events added during the
+   * iteration are not included. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
    */
   between(first: number, last: number): Generator<Event, void, undefined> {
     const open = this.#row.length === 0 ? undefined : { place: this.#place, row: this.#row.copy() };

@@ -16,7 +16,7 @@ import {
 /** A change of a key. */
 export interface Event {
   readonly revision: number;
-  /** `expired`: the key was deleted because its time was over. */
+  /** `expired` means that the key was deleted because its time to live or its lease ran out. */
   readonly kind: EventKind;
   /** The key of the client, without the prefix that it has in the store. */
   readonly key: Bytes;
@@ -31,8 +31,8 @@ export interface EventRow {
 }
 
 /**
- * Returns an iterator for the functions below. It also stops on deleted keys. Otherwise a step beyond the last event
- * could take seconds: the keys of clients follow, and the first million of them may be deleted.
+ * Returns a store iterator for reading rows of events. It does not skip tombstones: the clients' keys come right after the
+ * events, and skipping a million deleted ones in a single `next` could take seconds.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true });
@@ -49,7 +49,7 @@ export function lastRow(store: Store): EventRow | undefined {
   }
 }
 
-/** Returns the place and the head of the row that `seekRow` finds; undefined when there are no rows. */
+/** Returns the position and header of the row of events for `revision` (see `seekRow`); undefined if there are no rows. */
 export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
   seekRow(iterator, revision);
   const found = rowAt(iterator);
@@ -57,8 +57,9 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
 }
 
 /**
- * Yields the events of the revisions from `from` to `to`. `open` is the newest row. The store may not have it yet, or
- * only its first events. Closes the iterator. Throws a KvraftError (CORRUPTION) when events are missing.
+ * Yields the events of the revisions from `from` to `to`. `open` is the newest row of events, from memory. It overrides the
+ * stored copy, which may be missing or incomplete. Closes the iterator. Throws a KvraftError (CORRUPTION) when events are
+ * missing.
  */
 export function* eventsFrom(
   iterator: StoreIterator,
@@ -114,10 +115,7 @@ function* eventsIn({ place, row }: EventRow): Generator<Event> {
   }
 }
 
-/**
- * Moves to the row with the first event of this revision. If there is none, moves to the row before it. If there is no such
- * row either, moves to the first row after it.
- */
+/** Seeks to the last row of events that starts at or before `revision`. If there is none, seeks to the first row. */
 function seekRow(iterator: StoreIterator, revision: number): void {
   const key = eventRowKey({ revision, part: 0 });
   iterator.seek(key);
@@ -133,7 +131,10 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
   else iterator.seekToLast();
 }
 
-/** Returns the current row; undefined when there is none. A row that is newer than the iterator seems to be deleted. */
+/**
+ * Returns the row of events at the iterator, or undefined. Rows written after the iterator was created appear as
+ * tombstones, and also give undefined.
+ */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();
   const place = isRow ? eventRowPlace(iterator.key()) : undefined;

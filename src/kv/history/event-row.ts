@@ -1,6 +1,7 @@
 /**
- * Events say which keys have changed, in the order of the revisions. The store keeps them in rows. A row contains the events
- * of up to 64 revisions that follow each other. The values are the old versions of the keys, which the store keeps as well.
+ * Events say which keys have changed, in the order of the revisions. The store keeps them in rows. A row contains the
+ * events of up to 64 revisions that follow each other. Events contain no values: those are read from the old versions of
+ * the keys.
  *
  *     key   := "e", first revision u64, part u32          big endian; without `part` it is 0
  *     row   := format u8 (1), timeMs u53, wallMs u53, bytesBefore u53, event*
@@ -30,7 +31,7 @@ export interface RowHead {
   readonly bytesBefore: number;
 }
 
-/** The place of a row among the events. */
+/** Identifies a row of events: its first revision, and a part number, which is above 0 if the row continues a revision. */
 export interface RowPlace {
   readonly revision: number;
   readonly part: number;
@@ -39,12 +40,12 @@ export interface RowPlace {
 const format = 1;
 /** The number of bytes in a row before its first event. */
 export const rowHeadBytes = 25;
-/** Added to the kind of the last event of a revision. */
+/** This bit in an event's kind byte marks the last event of a revision. */
 export const lastFlag = 0x80;
 /** About how many bytes a version of a key takes on the disk besides the key and the value. */
 const versionOverheadBytes = 24;
 
-/** About how many bytes of history a change makes. A deleted key has no value. */
+/** Estimates how many bytes one change of a key adds to the history. `valueBytes` is 0 for a deletion. */
 export function changeBytes(keyBytes: number, valueBytes: number): number {
   return versionOverheadBytes + keyBytes + valueBytes;
 }
@@ -59,7 +60,9 @@ export function eventRowKey({ revision, part }: RowPlace): Bytes {
   return key;
 }
 
-/** Returns undefined when the key belongs to no row of events. Throws DecodeError for an impossible key of such a row. */
+/**
+ * Decodes a key made by `eventRowKey`. Returns undefined for other kinds of keys. Throws DecodeError for a wrong length.
+ */
 export function eventRowPlace(key: Bytes): RowPlace | undefined {
   if (key[0] !== eventPrefix) return undefined;
   if (key.length !== 9 && key.length !== 13)
@@ -76,7 +79,7 @@ export function writeRowHead(writer: ByteWriter, { timeMs, wallMs, bytesBefore }
   writer.u53(bytesBefore);
 }
 
-/** Throws DecodeError. */
+/** Decodes the header of a row of events. Throws DecodeError. */
 export function readRowHead(reader: ByteReader): RowHead {
   const found = reader.u8();
   if (found !== format) throw new DecodeError(`a row of events has format ${found}, ${format} is known`);

@@ -3,8 +3,8 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { eventPrefix, userKey, userKeysEnd } from "../keys.ts";
 
 /**
- * What the store keeps of the past: old values of the clients' keys, and the events. The state machine raises the history
- * floor, up to which the store may forget them. Of all other rows only the present value is needed.
+ * Configures which history the store keeps: old values of the clients' keys, and events. The store may discard both below
+ * the revision passed to `raiseHistoryFloor`. All other rows keep only their current value.
  */
 export const stateRetention: Retention = {
   versioned: { start: userKey(emptyBytes), end: userKeysEnd },

@@ -1,7 +1,6 @@
 /**
- * What a client and a server tell each other about watches. The client sends orders in requests of the method Watch. The
- * server sends notices in messages of the method WatchNotice. The client chooses the id of a watch. The id is valid on one
- * connection.
+ * The wire format of watches. The client sends orders in requests of the method Watch. The server sends notices in messages
+ * of the method WatchNotice. The client chooses the id of a watch. The id is valid on one connection.
  *
  *     request   := head (rpc/request.ts), order*
  *     answer    := requests varint, notices varint         the head of the answer has the age of the server's state
@@ -18,11 +17,12 @@
  *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
  *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
  *
- * With a page, the watch has got all its events up to the revision `upTo`. Events above `upTo` are the first part of one
- * large revision. Watches that get the same page share one notice. The first page of a watch has no events.
+ * After a page, the watch has received all its events up to the revision `upTo`. Events above `upTo` are the first part of
+ * one large revision. Watches that get the same page share one notice. The first page of a watch has no events.
  *
- * The messages of a connection are numbered from 1. An answer tells how many requests the server has got on the connection,
- * and how many notices it has sent. A client that finds other numbers resumes its watches on a new connection.
+ * The messages of a connection are numbered from 1. An answer reports how many requests the server has received on the
+ * connection, and how many notices it has sent. If the client's own counts differ, it resumes its watches on a new
+ * connection.
  *
  * Example, watch 1 opens for all changes of keys that begin with "a", from revision 5 on. Revision 7 deletes "ab".
  *
@@ -58,17 +58,20 @@ export interface PageEvent {
 
 export interface EventPage<Event = PageEvent> {
   readonly events: readonly Event[];
-  /** The watch has all events up to this revision now. Later events in this page are the first part of one revision. */
+  /**
+   * With this page, the watch has received all its events up to this revision. If the page has newer events, they belong to
+   * one large revision that continues on the next page.
+   */
   readonly upTo: number;
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
-/** The maximum number of orders in one request. A server carries them out at once, in about a millisecond. */
+/** The maximum number of `WatchOrder`s in one request. A server processes them without a pause, in about a millisecond. */
 export const ordersMax = 512;
-/** The maximum number of watches of one connection. So a program that forgets to close watches leaves room for others. */
+/** The maximum number of watches per connection, so that a client that leaks watches cannot use up the server's limit. */
 export const clientWatchesMax = 20_000;
 
-/** Returns the reason for the refusal of one more watch. */
+/** Returns the error message for a new watch that exceeds the limit of `most` watches. */
 export function tooManyWatchesText(owner: "client" | "server", most: number): string {
   return `The ${owner} has ${most} watches, and may not have more; close some, or watch a prefix instead of many keys`;
 }
@@ -88,7 +91,9 @@ export function encodeOrder(writer: ByteWriter, order: WatchOrder): void {
   encodeRange(writer, range);
 }
 
-/** Reads orders up to the end. Their keys are parts of the encoded bytes, not copies. Throws DecodeError. */
+/**
+ * Decodes the rest of `reader` as `WatchOrder`s. Their keys are parts of the encoded bytes, not copies. Throws DecodeError.
+ */
 export function decodeOrders(reader: ByteReader): WatchOrder[] {
   const orders: WatchOrder[] = [];
   while (reader.remaining > 0) {
@@ -111,7 +116,7 @@ function decodeSelection(reader: ByteReader): Selection {
   return { kinds, withPrevious: flags >= previousFlag, range: decodeRange(reader) };
 }
 
-/** Writes the part of the notice `page` after the ids. */
+/** Encodes a page of events for a watch. The caller writes the notice type and the watch ids before it. */
 export function encodeEventPage(writer: ByteWriter, { upTo, events }: EventPage): void {
   writer.varint(upTo);
   for (const { kind, revision, key, record, previous } of events) {
@@ -123,7 +128,10 @@ export function encodeEventPage(writer: ByteWriter, { upTo, events }: EventPage)
   }
 }
 
-/** Reads a page up to the end. Keys and values are parts of the encoded bytes, not copies. Throws DecodeError. */
+/**
+ * Decodes the rest of `reader` as a page of events. Keys and values are parts of the encoded bytes, not copies. Throws
+ * DecodeError.
+ */
 export function decodeEventPage(reader: ByteReader): EventPage {
   const upTo = reader.varint();
   const events: PageEvent[] = [];

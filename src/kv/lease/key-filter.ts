@@ -1,21 +1,21 @@
 import { hashKey } from "../../leveldb/key-hash.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** With 100,000 keys, nine of ten counters are 0. */
+/** The number of hash buckets in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
 const counters = 1 << 20;
-/** A counter that has reached this value stays there, because it has lost count. */
+/** Counters saturate at this value. A saturated counter is never decremented, because its true count is unknown. */
 const countMax = 255;
 
-/** Tells quickly that a key is not in a set. It counts the keys of the set by their hashes. */
+/** A counting Bloom filter with one hash function: a fast test that a key is not in a set. */
 export class KeyFilter {
-  /** Undefined before the first key. */
+  /** The number of keys in each hash bucket. Allocated when the first key is added. */
   #counts: Uint8Array | undefined;
 
   mayHave(key: Bytes): boolean {
     return this.#counts !== undefined && this.#counts[placeOf(key)] !== 0;
   }
 
-  /** Counts a key that enters the set (1) or leaves it (-1). */
+  /** Adds a key to the filter (1) or removes it (-1). */
   count(key: Bytes, change: 1 | -1): void {
     this.#counts ??= new Uint8Array(counters);
     const at = placeOf(key);

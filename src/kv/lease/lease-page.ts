@@ -8,7 +8,10 @@ import type { State } from "../state.ts";
 import { encodeListedLease } from "./lease-read.ts";
 import { attachedKeyIn, leaseIdIn } from "./lease-rows.ts";
 
-/** Writes one page of leases, or of their keys, as lease-read.ts describes it. `leaseMs` is the present lease time. */
+/**
+ * Writes one page of leases, or of their keys, as lease-read.ts describes it. `leaseMs` is the current time on the
+ * cluster's lease clock.
+ */
 export function writeLeasePage(
   output: ByteWriter,
   { store, leases, revision }: State,

@@ -16,7 +16,7 @@ import type { Lease } from "./lease-table.ts";
 export interface ListedLease {
   /** 16 hexadecimal digits. */
   readonly id: string;
-  /** A renewal lets the lease live for this many milliseconds. */
+  /** The lease's full time to live, in ms. Each renewal restarts it. */
   readonly ttlMs: number;
   /** Without a renewal the lease ends after about this many milliseconds. */
   readonly remainingMs: number;
@@ -29,7 +29,7 @@ export interface LeasePage {
   readonly next: Bytes | undefined;
 }
 
-/** Returns the read of one lease, or of all leases in the order of their ids. An id is 16 hexadecimal digits. */
+/** Builds a request for the lease `id` (16 hexadecimal digits). Without `id`, it lists all leases, sorted by id. */
 export function leasesRead(id = ""): RangeRead {
   return {
     reads: "leases",
@@ -41,12 +41,12 @@ export function leasesRead(id = ""): RangeRead {
   };
 }
 
-/** Returns the read of the keys of one lease. */
+/** Builds a request that lists the keys attached to the lease `id`. */
 export function leaseKeysRead(id: string): RangeRead {
   return { ...leasesRead(id), reads: "lease-keys" };
 }
 
-/** Writes a row after its mark. `leaseMs` is the present lease time. */
+/** Encodes a lease as a `ListedLease`. Its remaining time is measured from `leaseMs`, the current lease clock reading. */
 export function encodeListedLease(
   output: ByteWriter,
   { id, ttlMs, deadlineMs, keyCount }: Lease,

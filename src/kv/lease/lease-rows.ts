@@ -13,13 +13,13 @@ import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
 
 export const leaseIdBytes = 8;
-/** The id that stands for no lease in a comparison. */
+/** The lease id that a transaction's comparison sees for a key without a lease. */
 export const noLease = "0000000000000000";
 
 export interface LeaseTimes {
-  /** A grant or a renewal lets the lease live for this many milliseconds. */
+  /** The lease's full time to live, in ms. Each renewal restarts it. */
   readonly ttlMs: number;
-  /** The lease may end from this lease time on, in ms. */
+  /** The earliest time at which the lease may expire, in ms on the cluster's lease clock. */
   readonly deadlineMs: number;
 }
 
@@ -33,13 +33,13 @@ export function attachedRowKey(id: string, key: Bytes): Bytes {
   return rowKey(attachedPrefix, id, key);
 }
 
-/** Returns the id in the key of a row of either kind. Throws DecodeError. */
+/** Extracts the lease id from a store key made by `leaseRowKey` or `attachedRowKey`. Throws DecodeError. */
 export function leaseIdIn(row: Bytes): string {
   if (row.length <= leaseIdBytes) throw new DecodeError("the row of a lease has no id");
   return new ByteReader(row, 1).id();
 }
 
-/** Returns the client's key in the key of an `a` row. */
+/** Extracts the client's key from a store key made by `attachedRowKey`. */
 export function attachedKeyIn(row: Bytes): Bytes {
   return row.slice(1 + leaseIdBytes);
 }
@@ -51,7 +51,7 @@ export function encodeLeaseTimes({ ttlMs, deadlineMs }: LeaseTimes): Bytes {
   return scratch.copy();
 }
 
-/** Throws DecodeError. */
+/** Decodes the stored value of a lease. Throws DecodeError. */
 export function decodeLeaseTimes(value: Bytes): LeaseTimes {
   const reader = new ByteReader(value);
   const times = { ttlMs: decodeTtl(reader), deadlineMs: reader.varint() };

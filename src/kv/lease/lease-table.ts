@@ -20,7 +20,7 @@ export interface Lease extends LeaseTimes {
   /** 16 hexadecimal digits. */
   readonly id: string;
   readonly keyCount: number;
-  /** The sum of `attachedBytesOf` over its keys. */
+  /** The estimated memory of the lease's keys, in bytes: see `attachedBytesOf`. */
   readonly keyBytes: number;
 }
 
@@ -29,7 +29,7 @@ class HeldLease implements Lease {
   ttlMs: number;
   deadlineMs: number;
   place = 0;
-  /** The names of its keys: see `nameOf`. Undefined before the first key, to save memory. */
+  /** The attached keys, converted to strings by `nameOf`. Allocated with the first key, to save memory. */
   keys: Set<string> | undefined;
   keyBytes = 0;
 
@@ -52,7 +52,7 @@ export class LeaseTable {
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
-  /** Spares most puts the search in `#byKey`. */
+  /** A Bloom filter of the keys that have a lease. It lets most puts skip the slower lookup in `#byKey`. */
   #filter = new KeyFilter();
   #deadlines = new DeadlineHeap<HeldLease>();
   #attachedBytes = 0;
@@ -70,7 +70,7 @@ export class LeaseTable {
     return this.#attachedBytes;
   }
 
-  /** The lease that ends first. */
+  /** The lease with the earliest deadline. */
   get first(): Lease | undefined {
     return this.#deadlines.first;
   }
@@ -84,12 +84,12 @@ export class LeaseTable {
     return this.#filter.mayHave(key) ? this.#byKey.get(nameOf(key))?.id : undefined;
   }
 
-  /** Returns the keys of a lease, in their order. */
+  /** Returns the keys attached to a lease, sorted. */
   keysOf(id: string): Bytes[] {
     return [...(this.#byId.get(id)?.keys ?? [])].sort().map(keyOf);
   }
 
-  /** Replaces the content by the rows of the store. Throws DecodeError when they are damaged. */
+  /** Rebuilds the table from the store. Throws DecodeError if the stored leases are damaged. */
   load(): void {
     this.#byId.clear();
     this.#byKey.clear();
@@ -105,14 +105,14 @@ export class LeaseTable {
     }
   }
 
-  /** Creates a lease that lives from the lease time `nowMs` on. An existing lease with this id gets the new times. */
+  /** Creates a lease that expires at `nowMs + ttlMs` on the lease clock. If `id` exists, resets its TTL and deadline. */
   grant(id: string, ttlMs: number, nowMs: number, revision: number): void {
     const lease = this.#byId.get(id) ?? this.#add(id, { ttlMs, deadlineMs: nowMs + ttlMs });
     lease.ttlMs = ttlMs;
     this.renew(id, nowMs, revision);
   }
 
-  /** Gives a lease its whole time to live again, and returns this time in ms. Returns 0 when there is no such lease. */
+  /** Restarts a lease's time to live at `nowMs`. Returns the time to live in ms, or 0 if there is no such lease. */
   renew(id: string, nowMs: number, revision: number): number {
     const lease = this.#byId.get(id);
     if (lease === undefined) return 0;
@@ -132,7 +132,7 @@ export class LeaseTable {
     this.#store.delete(leaseRowKey(id), revision);
   }
 
-  /** Makes a client's key a key of this lease, which must exist. The key leaves its earlier lease. */
+  /** Attaches a client's key to the lease `id`, which must exist, and detaches it from its previous lease. */
   attach(key: Bytes, id: string, revision: number): void {
     if (this.leaseOf(key) === id) return;
     this.detach(key, revision);
@@ -140,7 +140,7 @@ export class LeaseTable {
     this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
   }
 
-  /** Takes a client's key out of its lease, if it has one. Each put calls this, so it never reads the store. */
+  /** Detaches a client's key from its lease, if it has one. Avoids store reads, because every put calls this. */
   detach(key: Bytes, revision: number): void {
     if (!this.#filter.mayHave(key)) return;
     const name = nameOf(key);
@@ -172,12 +172,12 @@ export class LeaseTable {
   }
 }
 
-/** Returns how many bytes a key counts against the limits of leases. */
+/** Estimates the memory of a key that is attached to a lease, for the limits `leaseKeyBytesMax` and `attachedBytesMax`. */
 export function attachedBytesOf(key: Bytes): number {
   return key.length + attachedOverheadBytes;
 }
 
-/** Returns a key as a text with one character for each byte. Such texts have the order of their keys. */
+/** Converts a key to a Latin-1 string, for use in a Map or Set. The strings sort in the same order as the keys. */
 export function nameOf(key: Bytes): string {
   return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
 }
@@ -188,7 +188,9 @@ function keyOf(name: string): Bytes {
   return key;
 }
 
-/** Yields an iterator once for each row whose key begins with this byte. */
+/**
+ * Scans the live rows whose key begins with the byte `prefix`. Yields the same iterator each time, positioned on the row.
+ */
 function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
   const iterator = store.newIterator({ showsDeletions: true });
   try {

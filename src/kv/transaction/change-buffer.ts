@@ -6,7 +6,7 @@ import { userKey, userKeysEnd } from "../keys.ts";
 import type { Store } from "../store.ts";
 import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
 
-/** The change of one key by a transaction, so far. */
+/** The latest pending put or deletion of one key in a running transaction. */
 export interface Change {
   /** The key in the store, with its prefix. */
   readonly key: Bytes;
@@ -17,14 +17,14 @@ export interface Change {
   readonly lifetime: Lifetime;
   /** Whether the transaction has deleted the key before it put this value. Then the key counts as newly created. */
   readonly isNewLife: boolean;
-  /** Whether the store has the key. Undefined until this was looked up. */
+  /** Whether the key existed before the transaction. Undefined if that has not been looked up. */
   readonly isStored: boolean | undefined;
   /** Later changes have higher numbers. */
   readonly order: number;
 }
 
 /**
- * What `undoTo` needs to take back a change of `key`. `change` is the earlier change of the same key; undefined if there
+ * What `undoTo` needs to roll back a change of `key`. `change` is the earlier change of the same key; undefined if there
  * was none.
  */
 interface Undo {
@@ -49,8 +49,8 @@ export class ChangeBuffer {
   #changesMade = 0;
 
   /**
-   * `deletedParts` may belong to several buffers of one transaction. `keysIn` calls `passedDeletion` each time it passes
-   * a key that this buffer has deleted.
+   * `deletedParts` caches ranges of tombstones, and may be shared by the buffers of one transaction. `passedDeletion` is
+   * called whenever a scan with `keysIn` reaches a key that was deleted in this buffer.
    */
   constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
     this.#store = store;
@@ -85,7 +85,7 @@ export class ChangeBuffer {
     };
   }
 
-  /** Returns the lifetime that the transaction has given to a key; undefined when it has not changed the key. */
+  /** Returns the lease and expiry that the transaction has given to a key; undefined when it has not changed the key. */
   changedLifetime(key: Bytes): Lifetime | undefined {
     return this.#find(userKey(key))?.lifetime;
   }
@@ -113,12 +113,12 @@ export class ChangeBuffer {
     );
   }
 
-  /** The number of changes so far. Pass it to `undoTo` to take back all later changes. */
+  /** The number of changes so far. Pass it to `undoTo` to roll back all later changes. */
   get mark(): number {
     return this.#undo.length;
   }
 
-  /** Takes back all changes after the first `mark` changes. */
+  /** Rolls back all changes after the first `mark` changes. */
   undoTo(mark: number): void {
     while (this.#undo.length > mark) {
       const { key, change } = this.#undo.pop()!;
@@ -129,8 +129,8 @@ export class ChangeBuffer {
   }
 
   /**
-   * Yields the keys in a range, in order, as the changes so far have left them. Yields undefined for a deleted key, so
-   * that the caller can also pause between deleted keys. The caller may put or delete the last key that it got.
+   * Yields the keys in `range` in order, with the buffered changes applied. Yields undefined for each deleted key, so that
+   * the caller can pause in a long series of tombstones. The caller may put or delete the key just yielded.
    */
   *keysIn(range: KeyRange): IterableIterator<Bytes | undefined> {
     const end = range.end === undefined ? userKeysEnd : userKey(range.end);
@@ -148,7 +148,7 @@ export class ChangeBuffer {
         if (order >= 0 && !isLive) this.#passedDeletion();
         if (order <= 0) inStore.next();
         yield isLive ? key.subarray(1) : undefined;
-        // The caller may have put or deleted the key, and so moved the changes after it to other positions.
+        // Find the position again: during the `yield`, the caller may have inserted this key into `#changes`.
         at = this.#placeOf(key);
         const change = this.#changes[at];
         if (change !== undefined && compareBytes(change.key, key) === 0) at++;

@@ -3,7 +3,7 @@ import { attachedBytesOf, type LeaseTable } from "../lease/lease-table.ts";
 import type { Status } from "../result-status.ts";
 import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax, leasesMax } from "../state-limits.ts";
 
-/** A lease as the transaction has left it so far. */
+/** The state of a lease, including the pending changes of the running transaction. */
 interface ChangedLease {
   readonly exists: boolean;
   /** The time to live in ms, if the transaction has granted the lease. Otherwise 0. */
@@ -54,7 +54,7 @@ export class LeaseChanges {
     return "OK";
   }
 
-  /** Requires that the lease has no keys any more. */
+  /** Marks a lease as revoked. The caller must have detached all its keys. */
   revoke(id: string): void {
     this.#change(id, missing);
   }
@@ -78,7 +78,7 @@ export class LeaseChanges {
     return "OK";
   }
 
-  /** Returns the keys that the lease has had during the transaction, in their order. A key may come several times. */
+  /** Returns every key that was attached to the lease at any point of the transaction, sorted. May contain duplicates. */
   keysEverOf(id: string): Bytes[] {
     const { added } = this.#get(id);
     const keys = this.#table.keysOf(id);
@@ -86,7 +86,7 @@ export class LeaseChanges {
     return added === undefined ? keys : keys.sort(compareBytes);
   }
 
-  /** The number of changes so far. Pass it to `undoTo` to take back all later changes. */
+  /** The number of changes so far. Pass it to `undoTo` to roll back all later changes. */
   get mark(): number {
     return this.#undo.length;
   }
@@ -95,13 +95,13 @@ export class LeaseChanges {
     for (const { id, before } of this.#undo.splice(mark).reverse()) this.#set(id, before);
   }
 
-  /** Creates the granted leases. Call this before the keys are written. `nowMs` is the lease time. */
+  /** Adds the granted leases to the lease table. Call before attaching their keys. `nowMs` is a lease clock reading. */
   writeGrants(nowMs: number, revision: number): void {
     for (const [id, { grantedMs }] of this.#changed)
       if (grantedMs > 0) this.#table.grant(id, grantedMs, nowMs, revision);
   }
 
-  /** Removes the revoked leases. Call this after the keys are written. */
+  /** Removes the revoked leases from the lease table. Call after detaching their keys. */
   writeRevocations(revision: number): void {
     for (const [id, { exists }] of this.#changed) if (!exists) this.#table.remove(id, revision);
   }

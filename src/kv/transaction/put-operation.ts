@@ -15,8 +15,8 @@ import { checkTime } from "../command-head.ts";
 import { decodeTtl } from "../lease/lease-rows.ts";
 
 /**
- * When a key expires: `ttlMs` milliseconds after the transaction, at the wall time `atMs` (ms since 1970), or as before. A
- * put with an `atMs` that has passed deletes the key.
+ * When a key expires: `ttlMs` milliseconds after the transaction, at the wall time `atMs` (ms since 1970), or at its
+ * existing expiry time ("keep"). A put with an `atMs` that has passed deletes the key.
  */
 export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "keep";
 
@@ -30,11 +30,11 @@ export interface PutOperation {
   readonly value: Bytes | undefined;
   readonly returnsPrevious: boolean;
   /**
-   * The id of the key's lease (16 hexadecimal digits), or "keep". Without it the key has no lease afterwards. The operation
-   * may fail with ErrNoLease or ErrLeaseLimit.
+   * The lease to attach the key to (16 hexadecimal digits), or "keep" for its current lease. If omitted, the put detaches
+   * the key from its lease. Attaching may fail with ErrNoLease or ErrLeaseLimit.
    */
   readonly lease?: string | undefined;
-  /** Without it the key has no time to live afterwards. */
+  /** When the key expires. If omitted, the put removes the key's time to live. */
   readonly expiry?: Expiry | undefined;
 }
 
@@ -61,7 +61,7 @@ export function encodePutOperation(writer: ByteWriter, put: PutOperation): void 
   if (typeof expiry === "object") writer.varint("ttlMs" in expiry ? expiry.ttlMs : expiry.atMs);
 }
 
-/** Throws DecodeError. */
+/** Decodes the output of `encodePutOperation`. Throws DecodeError. */
 export function decodePutOperation(reader: ByteReader): PutOperation {
   const flags = decodeFlags(reader);
   return {
@@ -74,7 +74,7 @@ export function decodePutOperation(reader: ByteReader): PutOperation {
   };
 }
 
-/** Checks an encoded put, and returns what `hasLifetime` would. Throws the same errors as `decodePutOperation`. */
+/** Validates an encoded put, and returns whether it has a lease or expiry option. Throws like `decodePutOperation`. */
 export function checkPutOperation(reader: ByteReader): boolean {
   const flags = decodeFlags(reader);
   reader.skip();

@@ -8,19 +8,19 @@ interface DeletedPart {
   readonly end: Bytes;
 }
 
-/** Only a part with at least this many deleted keys is remembered. */
+/** A key range is cached in `DeletedParts` only if it has at least this many consecutive tombstones. */
 const rememberedKeysMin = 16;
 
 /**
- * The parts of the store in which a transaction has found only deleted keys. The store does not change while the
- * transaction runs. So its later operations jump over these parts. Otherwise a transaction with thousands of ranges could
- * pass millions of deleted keys thousands of times, and would stop all writes of the cluster for hours.
+ * Caches the key ranges in which a transaction has found only tombstones, so that its later scans can skip them. The store
+ * does not change during a transaction. Without the cache, thousands of range operations could each scan millions of
+ * tombstones, and block all writes for hours.
  */
 export class DeletedParts {
-  /** Sorted. No two parts have a key in common. */
+  /** Key ranges that contain only tombstones. They are sorted and do not overlap. */
   readonly #parts: DeletedPart[] = [];
 
-  /** Returns the end of the part that contains this key, or undefined when the key is in no part. */
+  /** Returns the exclusive end of the cached range of tombstones that contains `key`, or undefined if there is none. */
   endAt(key: Bytes): Bytes | undefined {
     const part = this.#parts[this.#firstEndingAfter(key)];
     return part !== undefined && compareBytes(part.start, key) <= 0 ? part.end : undefined;
@@ -57,13 +57,13 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Goes through the keys of the store, from `start` on. It also stops on deleted keys, but jumps over the parts in
- * `deleted`. It adds new parts to `deleted`.
+ * Iterates over the keys of the store from `start` on, including tombstones. Skips the ranges of tombstones that are cached
+ * in `deleted`, and adds new ones to that cache.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;
   readonly #deleted: DeletedParts;
-  /** The deleted keys that were passed since the last existing key: the first one, and (in `#rowKeys`) their number. */
+  /** The first key of the current series of consecutive tombstones. `#rowKeys` counts the tombstones in the series. */
   #rowStart: Bytes | undefined;
   #rowKeys = 0;
 
@@ -79,7 +79,7 @@ export class StoredKeys {
     return this.#iterator.valid() ? this.#iterator.key() : undefined;
   }
 
-  /** Requires that `key` is not undefined, as `next` does. */
+  /** Whether the current key is a tombstone. Requires that `key` is defined. */
   get isDeleted(): boolean {
     return this.#iterator.isDeleted();
   }

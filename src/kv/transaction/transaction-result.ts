@@ -40,7 +40,7 @@ export interface OperationResult {
   readonly record?: KeyRecord | undefined;
   readonly rows?: readonly Row[];
   readonly hasMore?: boolean;
-  /** How many keys a range has, or a deletion or a revocation has deleted. */
+  /** The number of keys that a `range` has counted, or that a `delete-range` or `revoke` has deleted. */
   readonly count?: number;
   readonly sum?: bigint;
   readonly transaction?: TransactionResult;

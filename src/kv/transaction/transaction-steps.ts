@@ -209,11 +209,15 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Below level 3 the index is always empty. So a transaction reads as many bytes there as with older builds.
+    // Skip the read if no key has an expiry, which is always so below feature level 3. Older builds do not make this read,
+    // and all replicas must charge the same bytes against `readBytesMax`.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
-  /** Only the keys count as visits, so that a lease with the maximum number of keys can be revoked. */
+  /**
+   * Revokes a lease and deletes its keys. Only the keys are charged against `visitedKeysMax`, not the operation itself, so
+   * that even a lease with `leaseKeysMax` keys can be revoked.
+   */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
     let count = 0;

@@ -75,22 +75,27 @@ export interface DeleteRangeOperation {
   readonly returnsPrevious: boolean;
 }
 
-/** Adds to a value that is a signed 64-bit decimal number. A missing key counts as 0. Lease and expiry stay. */
+/**
+ * Adds to a value that is a signed 64-bit decimal number. A missing key counts as 0. The key keeps its lease and expiry.
+ */
 export interface AddOperation {
   readonly type: "add";
   readonly key: Bytes;
   readonly by: bigint;
 }
 
-/** Creates a lease. Fails with ErrLeaseExists or ErrLeaseLimit. It makes no revision. */
+/** Creates a lease. Fails with ErrLeaseExists or ErrLeaseLimit. A grant alone does not increase the revision. */
 export interface GrantOperation {
   readonly type: "grant";
-  /** 16 hexadecimal digits, not all 0. The client draws them, so later operations of the transaction can use the lease. */
+  /**
+   * The new lease's id: 16 hexadecimal digits, not all 0. The client chooses it at random, so that later operations of the
+   * same transaction can refer to it.
+   */
   readonly lease: string;
   readonly ttlMs: number;
 }
 
-/** Ends a lease, and deletes its keys in their order. Fails with ErrNoLease. */
+/** Removes a lease, and deletes its keys in key order. Fails with ErrNoLease if the lease does not exist. */
 export interface RevokeOperation {
   readonly type: "revoke";
   readonly lease: string;
@@ -168,8 +173,8 @@ function usesLifetime(operation: Operation): boolean {
 }
 
 /**
- * Checks an encoded transaction, and returns what `usesLifetimes` would. Throws the same errors as `decodeTransaction`, but
- * creates hardly any objects.
+ * Checks an encoded transaction, and returns whether it uses a lease or an expiry. Throws the same errors as
+ * `decodeTransaction`, but creates hardly any objects.
  */
 export function checkTransaction(reader: ByteReader, size = new Size()): boolean {
   size.enter();
@@ -182,11 +187,11 @@ export function checkTransaction(reader: ByteReader, size = new Size()): boolean
 }
 
 /**
- * Counts the parts and the nesting of a transaction while it is decoded, and throws DecodeError above the limits. The limits
- * are needed because the whole transaction is decoded in one turn of the event loop.
+ * Counts the comparisons, operations and nesting depth of a transaction while it is decoded, and throws DecodeError above
+ * the limits. The limits are needed because the whole transaction is decoded in one turn of the event loop.
  */
 class Size {
-  /** Whether `checkTransaction` has met a lease or an expiry. */
+  /** Whether `checkTransaction` has found an operation that uses a lease or an expiry. */
   usesLifetimes = false;
   #parts = transactionPartsMax;
   #depth = transactionDepthMax;
