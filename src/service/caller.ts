@@ -12,11 +12,11 @@ import type { Age } from "../replica/freshness.ts";
  */
 export interface Source {
   readonly isOpen: boolean;
-  /** Whether the client has so many unread answers that it should get no more for now. */
+  /** Backpressure: true while so many replies are buffered for this connection that the service should send no more. */
   isBacklogged(): boolean;
   /**
-   * Counts the memory that the waiting requests of this source use. `bytes` is positive when a request begins to wait, and
-   * negative when it is done.
+   * Adjusts the memory charged to this connection for its pending requests. `bytes` is positive when a request is queued,
+   * and negative when it is done.
    */
   hold(bytes: number): void;
 }
@@ -42,21 +42,21 @@ export interface Caller {
   unknown(text: string): void;
 }
 
-/** Waits for the outcome of a command: one caller, or several callers that share the command. */
+/** The callbacks for the outcome of a proposed command. Implemented by a single `Caller`, or by a `RenewalBatch`. */
 export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
 
-/** Facts in a refusal from which the caller can see how to go on. */
+/** Optional details of a refusal, which the client needs for a retry. */
 export interface RefusalFacts {
   /**
-   * The lease time of the leader, only when the leader has refused a forwarded request. Lease time is a clock of the cluster
-   * that runs only while a leader works (replica/cluster-time.ts).
+   * The leader's reading of the cluster's lease clock, in ms. The client needs it to open a new session. Set only when the
+   * leader has refused a forwarded request.
    */
   readonly leaseMs?: number | undefined;
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number | undefined;
 }
 
-/** A request that reads the state. The service answers it with one of its own methods, or with `refused`. */
+/** A read request. The service answers it by calling its `value`, `record`, `page`, `index` or `refused`. */
 export type Read = KeyRead | PageRead | IndexRead;
 
 interface AnyRead extends Caller {
@@ -70,10 +70,7 @@ interface AnyRead extends Caller {
 export interface KeyRead extends AnyRead {
   readonly type: "key";
   readonly key: Bytes;
-  /**
-   * Whether the client wants the whole KeyRecord, or only the value. A KeyRecord also has the numbers of the writes that
-   * created the key and wrote the value.
-   */
+  /** Whether the client wants the whole `KeyRecord`, with metadata such as revisions, instead of only the value. */
   readonly wantsRecord: boolean;
   /**
    * Answers with the value, or with undefined when the key does not exist. `ageMs` says how old the state of this node is.
@@ -83,7 +80,7 @@ export interface KeyRead extends AnyRead {
   record(record: KeyRecord | undefined, ageMs: Age | undefined): void;
 }
 
-/** Reads one page of many keys. */
+/** A request for one page of a range read. */
 export interface PageRead extends AnyRead {
   readonly type: "page";
   readonly range: RangeRead;
@@ -92,13 +89,13 @@ export interface PageRead extends AnyRead {
    * arrives.
    */
   deadlineMs: number;
-  /** Answers with the page that `write` appends to the answer. When `write` throws, nothing is answered. */
+  /** Sends a reply whose body the callback `write` fills with the page. If `write` throws, no reply is sent. */
   page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void;
 }
 
 /**
- * Asks for the index of the last log entry that this node has applied. The node that asks may answer its own reads when it
- * has applied the log up to this index.
+ * A follower's ReadIndex request. The leader replies with its last applied log index. The follower may answer its own
+ * pending reads once it has applied that index.
  */
 export interface IndexRead extends AnyRead {
   readonly type: "index";

@@ -30,9 +30,7 @@ export interface ClientRequestsOptions {
   readonly service: KvService;
   readonly forwarder: Forwarder;
   readonly replies: Replies;
-  /**
-   * The highest level that this node supports. The level says which commands and formats the cluster may use (kv/DESIGN.md).
-   */
+  /** The highest feature level that this node supports. Commands that need a higher one are refused. */
   readonly level: number;
   /** Whether this node leads and has applied all entries of earlier leaders. */
   readonly isReady: () => boolean;
@@ -174,7 +172,10 @@ class ClientRequest implements Caller, ReplyTo {
   readonly method: number;
   readonly requestId: number;
   readonly remainingMs: number;
-  /** The transaction of an older client. It tells where the records are in the result. */
+  /**
+   * The request's transaction, kept only if the client is too old to decode lease and expiry fields. It is needed to parse
+   * the result and strip those fields.
+   */
   olderTransaction: Transaction | undefined;
   protected readonly options: number;
   protected readonly replies: Replies;
@@ -202,7 +203,7 @@ class ClientRequest implements Caller, ReplyTo {
     return (this.options & mayForward) !== 0;
   }
 
-  /** Whether the client cannot read the lease and the expiry of a record. It gets records without them. */
+  /** Whether the client predates leases. If so, the lease and expiry fields are stripped from the records sent to it. */
   get isFromOlderClient(): boolean {
     return (this.connection.context?.level ?? 1) < leaseLevel;
   }
@@ -330,7 +331,7 @@ class IndexRequest extends ReadRequest implements IndexRead {
 
 /** About how many bytes of memory a waiting read takes besides its keys. */
 const requestBytes = 200;
-/** About how many bytes of memory the view of one key takes. */
+/** The approximate memory of the `Uint8Array` object for each key that a read lists, in bytes. */
 const viewBytes = 100;
 
 const tooNewText =

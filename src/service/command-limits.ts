@@ -22,7 +22,7 @@ type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
 /**
  * Checks the keys and values of a command against the limits of this node. `bytes` is the length of the encoded command.
  * Returns undefined when the command exceeds no limit. Only the node that proposes a command checks these limits, because
- * each node may have other ones.
+ * nodes may be configured differently.
  */
 export function sizeProblemOf(command: KeyCommand, bytes: number, limits: KeyLimits): Problem | undefined {
   const problem = problemOf(command, limits);
@@ -31,7 +31,7 @@ export function sizeProblemOf(command: KeyCommand, bytes: number, limits: KeyLim
   return { status: "ErrTooLarge", text };
 }
 
-/** Returns undefined when a key is not too long. */
+/** Returns an ErrTooLarge problem if `key` is longer than `keyBytes`, otherwise undefined. */
 export function keyProblemOf(key: Bytes, { keyBytes }: Pick<Limits, "keyBytes">): Problem | undefined {
   return key.length > keyBytes ? tooLarge("key", key.length, keyBytes) : undefined;
 }
@@ -50,8 +50,8 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
 }
 
 /**
- * Checks both branches, because only the state machine knows which one will run. The bounds of a range may have any length.
- * To read on after the longest allowed key, a client needs a bound that is longer than this key.
+ * Checks the key and value sizes in both branches of a transaction, since either may run. Range bounds are exempt: to
+ * continue a scan after a key of the maximum length, a client needs a longer bound.
  */
 function problemOfTransaction(transaction: Transaction, limits: KeyLimits): Problem | undefined {
   for (const { keys } of transaction.comparisons) {

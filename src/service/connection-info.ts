@@ -1,7 +1,7 @@
 import type { NodeId } from "../raft/types.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
 
-/** The facts that a node knows about an accepted connection. */
+/** The state that a server keeps for each incoming connection, mostly taken from the handshake. */
 export interface ConnectionInfo {
   readonly purpose: HelloPurpose;
   /**
@@ -14,14 +14,11 @@ export interface ConnectionInfo {
    * cluster is being formed.
    */
   readonly bootId: string;
-  /** The `host:port` for other members, as the peer has announced it. */
+  /** The `host:port` at which the peer accepts other members, as announced in its handshake. */
   readonly address?: string | undefined;
-  /** The `host:port` for clients, as the peer has announced it. */
+  /** The `host:port` at which the peer accepts clients, as announced in its handshake. */
   readonly clientAddress?: string | undefined;
-  /**
-   * The highest level that the other side supports. The level says which commands and formats the cluster may use
-   * (kv/DESIGN.md).
-   */
+  /** The highest feature level that the connected client or peer supports. */
   readonly level: number;
   /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */
   isDirty: boolean;

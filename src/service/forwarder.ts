@@ -46,20 +46,20 @@ export class Forwarder {
     return this.#options.leader() !== undefined;
   }
 
-  /** Forwards a command to the leader. `command` is the encoded command, a part of the received bytes `chunk`. */
+  /** Forwards a command to the leader. `command` is the encoded command, a view into the receive buffer `chunk`. */
   propose(caller: Caller, command: Bytes, chunk: Bytes): void {
     const leader = caller.mayForward ? this.#options.leader() : undefined;
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
     const call = new CommandCall(this, caller, command);
     this.#send(leader, call);
-    // A negative `offset` means that the request was not sent yet, because it waits for a connection. The command may be a
-    // small part of a large chunk. Then it is copied, so that the waiting request does not keep the whole chunk in memory.
+    // A negative `offset` means that the call is queued until the leader is connected. Copy a small command out of a large
+    // receive buffer (`chunk`), so that the queued call does not keep the whole buffer alive.
     if (call.offset < 0) call.bytes = ownedBytes(command, chunk);
   }
 
   /**
-   * Forwards a read to the leader. Used when this node has not applied enough of the log to answer the read itself. The
-   * leader cannot answer a question for the log index of this node, so that read is refused.
+   * Forwards a read to the leader, because this node lags too far behind to answer it. An `IndexRead` is refused instead:
+   * it asks for this node's own applied index.
    */
   read(read: Read): void {
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
@@ -87,7 +87,7 @@ export class Forwarder {
     return true;
   }
 
-  /** Counts a forwarded request as done. Called when its reply has arrived, or when no reply will arrive. */
+  /** Decrements `count`. Called when a forwarded request has received its reply or has failed. */
   ended(): void {
     this.#count--;
   }
@@ -222,15 +222,14 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // Pass on a refusal only if the leader would refuse the same read again. Otherwise answer ErrWrongLeader, and the
-    // client sends the read again. NoKeyValue means that the leader cannot decode the request. This node could, so the
-    // leader runs an older build, and may be replaced soon.
+    // Relay only permanent refusals. Turn the others into ErrWrongLeader, so that the client retries. NoKeyValue is not
+    // permanent here: it means that the leader's build is too old to decode the request, and the leader may change.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);
   }
 
-  /** Passes the answer of the leader on. */
+  /** Relays the leader's answer to the client that sent the read. */
   protected abstract found(status: DecidedStatus, payload: ByteReader): void;
 }
 
@@ -308,8 +307,7 @@ class RelayedCall extends ForwardedCall {
 }
 
 /**
- * The time limit for the leader's reply to `readIndex`, in ms. The reply says which log index this node must have applied
- * before it answers a read. To find this index, the leader needs only one round trip to a majority of the voters. If the
- * reply takes longer than this, another node may lead.
+ * The timeout of a `readIndex` request to the leader, in ms. The leader needs only one round trip to a quorum, so a longer
+ * wait suggests that the leader has changed.
  */
 const indexMsMax = 1_000;

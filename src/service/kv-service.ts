@@ -37,7 +37,7 @@ export interface KvServiceOptions {
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
 
-/** Reads that wait until this node has applied the log entry `index`. The leader has sent this index for these reads. */
+/** Reads on a follower that wait until it has applied `index`, the leader's answer to their ReadIndex request. */
 interface Behind {
   readonly index: number;
   readonly reads: readonly Read[];
@@ -51,8 +51,8 @@ interface Behind {
  * itself: it asks the leader for a log index, and waits until it has applied the log up to this index. The leader answers
  * reads after a quorum has confirmed that it still leads.
  *
- * All reads that arrive in one turn of the event loop share one question to the leader, or one confirmation by the quorum.
- * In each turn the service spends only a few milliseconds on answers to reads.
+ * All reads that arrive in one turn of the event loop share one ReadIndex request to the leader, or one confirmation by the
+ * quorum. In each turn the service spends only a few milliseconds on answers to reads.
  */
 export class KvService {
   readonly watches: Watches;
@@ -69,11 +69,11 @@ export class KvService {
   #behind: Behind[] = [];
   readonly #ready: ReadyReads;
   #batchNumber = 0;
-  /** The number of reads that wait for a confirmation or for a log entry. */
+  /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
   /** The renewals of leases that have arrived in this turn of the event loop, and are not proposed yet. */
   #renewals: RenewalBatch | undefined;
-  /** The number of requests in all batches of renewals that have no answer yet. */
+  /** The number of lease renewal requests that are not answered yet. */
   #waitingRenewals = 0;
 
   constructor(options: KvServiceOptions) {
@@ -84,7 +84,7 @@ export class KvService {
 
   /**
    * Proposes a command of a client, or forwards it to the leader. The client gets its answer when the command is applied.
-   * `bytes` is the encoded command, a part of the received bytes `chunk`. The service copies the command if the chunk is
+   * `bytes` is the encoded command, a view into the receive buffer `chunk`. The service copies the command if the chunk is
    * much larger.
    */
   propose(caller: Caller, command: Command, bytes: Bytes, chunk: Bytes): void {
@@ -97,8 +97,8 @@ export class KvService {
     }
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
     const { session } = command;
-    // This check comes before the limits. So a command that was applied before gets its old result, even if a limit would
-    // refuse the command now.
+    // Check for a duplicate first: a retry of an applied command must get its original result, even if a limit would refuse
+    // the command now.
     if (session !== undefined && this.#isDecided(caller, session)) return;
     if (this.#isFull) return caller.refused("ErrBusy", busyText);
     if (session !== undefined && this.#waiters.join(session, caller, deadlineMs)) return;
@@ -130,7 +130,7 @@ export class KvService {
     this.#start(batch, batch.command(), undefined, this.#options.clock.monotonicMs() + batch.remainingMs);
   }
 
-  /** Writes the time into an encoded command, and appends it to the log. Due expiry goes first. */
+  /** Timestamps an encoded command and proposes it. If keys or leases are due to expire, proposes `expire` first. */
   #start(caller: Proposer, owned: Bytes, session: SessionStamp | undefined, deadlineMs: number): void {
     const { driver, expiry } = this.#options;
     if (!this.#options.time.prepare()) return caller.refused("ErrBusy", busyText);
@@ -162,8 +162,8 @@ export class KvService {
   }
 
   /**
-   * Answers the requests that wait for the log entry `id`, which was applied with this result. A request may wait for an
-   * entry with the same index and another term. Another leader has replaced that entry, so the request gets "unknown".
+   * Called when the log entry `id` is applied. Sends `result` to the requests that wait for it. A request that was proposed
+   * at this index in another term gets "unknown", because a new leader has overwritten its entry.
    */
   applied(id: EntryId, result: Result): void {
     const chain = this.#waiters.take(id.index);
@@ -188,7 +188,7 @@ export class KvService {
   }
 
   /**
-   * Proposes the renewals of this turn of the event loop as one command.
+   * Called once per turn of the event loop. First proposes all pending lease renewals as one command.
    *
    * Answers reads that earlier turns of the event loop had no time for. Then handles all new reads together: a leader asks a
    * quorum to confirm that it still leads, and any other node asks the leader for a log index.
@@ -206,7 +206,9 @@ export class KvService {
     else this.#askLeader(reads);
   }
 
-  /** Sends events, and answers the reads whose entries are applied now. Called at the end of a turn of the event loop. */
+  /**
+   * Called at the end of each event loop turn. Sends watch events, and answers the reads whose read index is now applied.
+   */
   turnEnds(): void {
     this.watches.turnEnds();
     const { applied } = this.#options.driver;
@@ -228,9 +230,7 @@ export class KvService {
     this.#answerReads();
   }
 
-  /**
-   * Continues to answer the reads of a client that was slow. Called when the client has read enough of its earlier answers.
-   */
+  /** Resumes the reads and watches of a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     this.#ready.hasRoomAgain(source);
     this.watches.hasRoomAgain(source);
@@ -244,9 +244,8 @@ export class KvService {
   }
 
   /**
-   * Ends the requests that wait, because this node does not lead any more, or because it stops. Commands get "unknown",
-   * because this node cannot learn their results. Reads are refused, with one exception: reads for which this node has asked
-   * the leader for a log index. This node can still answer them when it has applied the log up to this index.
+   * Fails the pending requests when this node loses the leadership or stops. Proposed commands get "unknown", because they
+   * may still commit. Reads are refused, except those that use another leader's read index, which stays valid.
    */
   lostLeadership(): void {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
@@ -261,8 +260,8 @@ export class KvService {
   }
 
   /**
-   * Answers commands whose deadline has passed. Forwards reads of keys to the leader when they have waited too long for an
-   * entry that this node has not applied yet, and refuses reads without a key. Called at regular times.
+   * Handles timeouts; called periodically. Commands past their deadline get "unknown". Reads that have waited more than
+   * `behindMsMax` for this node to catch up go to `Forwarder.read`.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -276,13 +275,12 @@ export class KvService {
   }
 
   /**
-   * Answers a command that was applied before, or whose session has ended or is not valid. A session is the numbered writes
-   * of one client. Returns whether it has answered.
+   * Answers a command without proposing it, if it is a duplicate or its session has ended or is invalid. Returns whether it
+   * has answered.
    */
   #isDecided(caller: Caller, session: SessionStamp): boolean {
-    // `bornMs` is the lease time at which the session began. Lease time is a clock of the cluster that runs only while a
-    // leader works. Only the leader makes this check. On a node that has not applied the newest entries, lease time is too
-    // early, and a valid session would seem to begin in the future.
+    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader can check this: the lease clock of
+    // a lagging follower is behind, so valid sessions would fail there.
     if (this.#options.time.isAhead(session.bornMs, bornAheadMsMax)) {
       const text = `The session ${session.name} is born in the future; open another one`;
       caller.refused("ErrSessionEnded", text);
@@ -297,8 +295,8 @@ export class KvService {
   }
 
   /**
-   * Returns undefined when this node may propose the command. Otherwise returns why not: the command exceeds a limit, or it
-   * needs a higher level than the cluster has. The level says which commands and formats the cluster may use.
+   * Returns why the command must be refused: it is too large, or needs a higher feature level than the cluster has. Returns
+   * undefined if it may be proposed.
    */
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
     const { machine, level, limits } = this.#options;
@@ -308,8 +306,8 @@ export class KvService {
   }
 
   /**
-   * Whether this node may answer the read from its present state, without a question to other nodes. A node that has
-   * reached a revision can always answer a page of this revision, because all nodes have the same state there.
+   * Whether this node may answer the read without a ReadIndex round. That holds for a stale read of the current state, and
+   * for a read at a fixed revision that this node has reached, because all nodes have the same data there.
    */
   #hasStateFor(read: Read): boolean {
     const revision = read.type === "page" ? read.range.revision : 0;
@@ -347,7 +345,7 @@ export class KvService {
     this.#options.driver.schedule();
   }
 
-  /** Counts these reads as no longer waiting for a confirmation or a log entry. Returns them. */
+  /** Subtracts `reads` from the counter `#waitingReads`, and returns them unchanged. */
   #countAsReady(reads: readonly Read[]): readonly Read[] {
     this.#waitingReads -= reads.length;
     return reads;
@@ -372,7 +370,9 @@ export class KvService {
 }
 
 const busyText = "Too many requests wait already; try again in a moment";
-/** A read of a key that waits longer than this many milliseconds for a log entry is forwarded to the leader. */
+/**
+ * If a follower takes longer than this (ms) to apply the entries that a read must see, it forwards the read to the leader.
+ */
 const behindMsMax = 200;
 
 const clientCommands: ReadonlySet<Command["type"]> = new Set<KeyCommand["type"]>([

@@ -40,10 +40,7 @@ export class MemberRequests {
   readonly #joins: Joins;
   /** Requests that wait for a quorum. The key is the number (context) that was given to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
-  /**
-   * The number that was last given to `driver.readIndex`. The numbers are negative here, because KvService uses positive
-   * ones.
-   */
+  /** The last id passed to `driver.readIndex`. It counts down from 0, to avoid the positive ids that `KvService` uses. */
   #context = 0;
 
   constructor(options: MemberRequestsOptions) {
@@ -91,8 +88,8 @@ export class MemberRequests {
   }
 
   /**
-   * Continues the changes of the members that are under way, and answers the requests whose outcome is known. Called at the
-   * end of a turn of the event loop.
+   * Advances any membership change in progress, and answers the requests whose outcome is known. Called at the end of a
+   * turn of the event loop.
    */
   turn(): void {
     this.#configurations.leaveJoint();

@@ -19,14 +19,13 @@ interface ReadQueue<Read> {
 }
 
 /**
- * Decides the order in which reads are answered. The sources (connections) take turns. When it is the turn of a source, a
- * few of its small reads are answered, or one large read. So a client with many reads does not delay the others for long. A
- * client with too many unread answers gets no more answers until it has read enough of them.
+ * Answers reads round-robin across connections (sources), so that a client with many reads cannot starve the others. In
+ * each round a connection gets a few small reads or one large read. It is skipped while its send buffer is full.
  */
 export class ReadRotation<Read extends Sourced> {
   /** Answers a read, and returns the length of the value in bytes. */
   readonly #answer: (read: Read) => number;
-  /** The sources that wait for their turn. The first one is at `#head`. */
+  /** The round-robin queue of connections with pending reads. It starts at the index `#head`. */
   readonly #line: Source[] = [];
   #head = 0;
   readonly #parked = new Set<Source>();
@@ -38,7 +37,7 @@ export class ReadRotation<Read extends Sourced> {
     this.#answer = answer;
   }
 
-  /** The number of reads that can be answered now. Reads of clients with too many unread answers do not count. */
+  /** The number of queued reads, excluding those of connections that are paused by backpressure. */
   get count(): number {
     return this.#count;
   }
@@ -78,10 +77,7 @@ export class ReadRotation<Read extends Sourced> {
     this.#head = 0;
   }
 
-  /**
-   * Continues to answer the reads of a source that got no more answers, because its client had too many unread ones. Called
-   * when the client has read enough of them.
-   */
+  /** Resumes a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     if (!this.#parked.delete(source)) return;
     const queue = this.#queueOf(source);
@@ -99,7 +95,7 @@ export class ReadRotation<Read extends Sourced> {
     clear(queue);
   }
 
-  /** Removes and returns all reads that were not answered yet, also those of clients with too many unread answers. */
+  /** Removes and returns all reads that were not answered yet, including those of paused connections. */
   takeAll(): Read[] {
     for (const source of [...this.#parked]) this.hasRoomAgain(source);
     const all: Read[] = [];
@@ -161,14 +157,14 @@ export class ReadRotation<Read extends Sourced> {
 }
 
 /**
- * In its turn, a source gets answers to at most this many reads. A large read ends the turn. A read is large when its value
- * has at least `largeReadBytes`.
+ * At most this many reads of one connection are answered before the next connection is served. A value of `largeReadBytes`
+ * or more uses up the whole share.
  */
 const shareReads = 16;
 const largeReadBytes = 4096;
 /**
- * Sources that have had their turn stay at the beginning of `#line` until there are this many. Then they are removed
- * together, because each removal moves all later elements of the array.
+ * The served entries at the front of `ReadRotation.#line` are removed in batches of this size, because each removal shifts
+ * the whole array.
  */
 const headMax = 1024;
 

@@ -16,37 +16,32 @@ export interface ReadyReadsOptions {
   readonly driver: Pick<Driver, "applied">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Gets the revisions that clients read in pages, so that the next page can still be read. */
+  /** Records the revisions of paged reads, so that automatic compaction does not discard them between two pages. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
 }
 
 type SmallRead = KeyRead | IndexRead;
 
 /**
- * The reads that may be answered from the state of this node, as it is now. In each turn of the event loop they are answered
- * for a few milliseconds.
+ * Queues and answers the reads for which this node's state is recent enough, within a time budget per event loop turn.
  *
- * Pages of long ranges have a shorter time of their own, so that they do not delay the reads of single keys. When too
- * many pages wait, some callers give up and ask again. A page for their first request would be wasted work. So a request
- * is refused when its deadline has passed.
+ * Range reads have a separate, smaller budget, so that they do not delay reads of single keys. A range read whose deadline
+ * passes in the queue is refused, because its client no longer waits for it.
  */
 export class ReadyReads {
   readonly #options: ReadyReadsOptions;
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
-  /**
-   * The time at which this turn of the event loop stops answering, in ms of the monotonic clock. 0 while this turn has not
-   * begun to answer reads.
-   */
+  /** When this event loop turn's budget for single-key reads runs out, in monotonic ms. 0 before the turn's first read. */
   #untilMs = 0;
-  /** The time at which this turn stops answering with pages. 0 while it has not begun to. */
+  /** When this event loop turn's budget for range reads runs out, in monotonic ms. 0 before the turn's first range read. */
   #pagesUntilMs = 0;
 
   constructor(options: ReadyReadsOptions) {
     this.#options = options;
   }
 
-  /** The number of reads that wait only for time. Reads of clients with too many unread answers do not count. */
+  /** The number of queued reads, excluding those of connections that are paused by backpressure. */
   get count(): number {
     return this.#small.count + this.#pages.count;
   }
@@ -57,7 +52,7 @@ export class ReadyReads {
     this.#pages.add(reads.filter(isPage));
   }
 
-  /** Called at the beginning of a turn of the event loop, which has new time for reads. */
+  /** Resets the time budgets for reads. Called at the start of each turn of the event loop. */
   turnBegins(): void {
     this.#untilMs = 0;
     this.#pagesUntilMs = 0;
@@ -73,9 +68,7 @@ export class ReadyReads {
     if (this.#hasTimeForPages()) this.#pages.answer(this.#hasTimeForPages);
   }
 
-  /**
-   * Continues to answer the reads of a client that was slow. Called when the client has read enough of its earlier answers.
-   */
+  /** Resumes a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     this.#small.hasRoomAgain(source);
     this.#pages.hasRoomAgain(source);
@@ -116,7 +109,9 @@ export class ReadyReads {
     }
   }
 
-  /** Answers with a page. Returns Infinity as the size of the page, so that the turn of this client ends. */
+  /**
+   * Answers a range read with one page. Reports its size as Infinity, so that `ReadRotation` moves to the next connection.
+   */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
     const { revision, bytesMax } = read.range;
@@ -154,7 +149,7 @@ export class ReadyReads {
   }
 }
 
-/** Refuses a read after an error of the store. The node continues, because a read changes nothing. Throws other errors. */
+/** Reports a store error (KvraftError) to the client; a failed read need not stop the node. Rethrows any other error. */
 function refuseUnreadable(read: Read, error: unknown): void {
   if (!(error instanceof KvraftError)) throw error;
   read.refused("ErrLevelDB", error.message);

@@ -11,7 +11,7 @@ import type { Caller, Proposer } from "./caller.ts";
 
 /** Requests that renew leases, and that share one log entry. Each request gets its own part of the entry's result. */
 export class RenewalBatch implements Proposer {
-  /** The longest time that one of the callers waits, in ms. */
+  /** The longest timeout among the requests in this batch, in ms. */
   remainingMs = 0;
   readonly #requests: (Renewal & { readonly caller: Caller })[] = [];
   readonly #answered: (requests: number) => void;

@@ -20,7 +20,7 @@ export interface RepliesOptions {
   readonly revision: () => number;
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
-  /** Returns the lease time of the cluster: a clock that runs only while a leader works (replica/cluster-time.ts). */
+  /** Returns the current time on the cluster's lease clock, in ms (replica/cluster-time.ts). */
   readonly leaseMs: () => number;
   /** Returns the wall time of the cluster, in ms since 1970; undefined while no key has a time to live. */
   readonly wallMs: () => number | undefined;
@@ -85,9 +85,8 @@ export class Replies {
   }
 
   /**
-   * Refuses a request. ErrSessionEnded also tells the client the lease time, a clock of the cluster. The client needs it
-   * to begin a new session (its numbered writes). If the leader has refused a forwarded request, `facts` contains the
-   * leader's lease time.
+   * Sends an error reply. With ErrSessionEnded it includes the time on the cluster's lease clock, which the client needs to
+   * open a new session. For a forwarded request, that is the leader's time from `facts`.
    */
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);

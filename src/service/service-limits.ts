@@ -2,8 +2,8 @@
 import { snapshotPiecesAheadMax } from "../replica/replica-limits.ts";
 
 /**
- * The maximum number of requests about members or the leadership that may wait. Only operators and starting servers
- * send them.
+ * The maximum number of pending requests to join, to change the members or to transfer the leadership. Only operators and
+ * starting servers send them.
  */
 export const memberWaitersMax = 256;
 
@@ -12,11 +12,13 @@ export const memberWaitersMax = 256;
  * the disk.
  */
 export const snapshotsMax = 8;
-/** A client may open a snapshot only while fewer than this many are open. The other places are for members. */
+/**
+ * A client may open a snapshot only while fewer than this many are open. The rest of `snapshotsMax` is reserved for
+ * members.
+ */
 export const clientSnapshotsMax = 6;
 /**
- * How many snapshots are kept after they were read to the end. A reader may ask for the last piece again, because the reply
- * may get lost.
+ * How many completed snapshot transfers are remembered, so that a receiver can retry the last piece if the reply was lost.
  */
 export const finishedSnapshotsMax = 8;
 /**
@@ -30,13 +32,13 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * A client's request for a piece of a snapshot is refused while this many requests for pieces wait for the rate limit. This
- * is enough, because only a few clients can read snapshots at the same time.
+ * Requests for snapshot pieces are queued to enforce `snapshotBytesPerSecondMax`. While this many are queued, further ones
+ * from clients get ErrBusy. Only a few clients can fetch snapshots at once, so this is enough.
  */
 export const clientPiecesMax = 64;
 /**
- * A peer's request for a piece may wait for the rate limit only while its connection has at most this many unanswered
- * requests. Otherwise it is refused. A member needs few pieces at a time, but any process can claim to be a peer.
+ * When snapshot transfers are throttled, a peer with more than this many pending requests gets ErrBusy instead of being
+ * queued. Real members stay below the limit, but any process can claim to be a peer.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
@@ -45,7 +47,7 @@ export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
  * from the connection until it has answered half of the requests.
  */
 export const openRequestsMax = 2_048;
-/** This lower limit is used while more than `unansweredReadsMax` reads of all connections together wait for an answer. */
+/** Replaces `openRequestsMax` under overload: while the server has more than `unansweredReadsMax` reads queued. */
 export const openRequestsMaxWhenBehind = 16;
 export const unansweredReadsMax = 1_024;
 /**
@@ -55,12 +57,12 @@ export const unansweredReadsMax = 1_024;
 export const readTurnMs = 4;
 
 /**
- * Reading one page takes at most about this many milliseconds. In one turn of the event loop, pages are also begun for
- * this time only. So all pages of a turn take at most about twice this time.
+ * The time budget for one page of a range read, in ms. Also, an event loop turn starts no new page once it has spent this
+ * long on pages. Range reads therefore take at most about twice this time per turn.
  */
 export const pageMs = 1;
 /**
- * The maximum number of bytes of a page. Only a page with a single record may be larger. Such a page takes about half a
- * millisecond, and larger pages are not faster. The reply fits into a buffer of 128 KiB.
+ * The maximum size of one page of a range read, unless it has only one record. Chosen so that the reply fits into a 128 KiB
+ * buffer. A full page takes about 0.5 ms, and larger pages do not raise the throughput.
  */
 export const pageBytesMax = 124 * 1024;

@@ -29,7 +29,7 @@ import {
   snapshotsMax,
 } from "./service-limits.ts";
 
-/** A snapshot that a member or a client reads. */
+/** The state of one snapshot transfer to a member or a client. */
 interface Reading {
   /** The rows of the snapshot. The scan is closed after the last row. */
   readonly scan: DurableScan;
@@ -69,9 +69,7 @@ export interface SnapshotRequestsOptions {
   readonly store: LevelDB;
   readonly driver: Driver;
   readonly replies: Replies;
-  /**
-   * Returns the level of the applied state. The level says which commands and formats the state may contain (kv/DESIGN.md).
-   */
+  /** Returns the feature level of the applied state. */
   readonly level: () => number;
   /** Returns the size of the log on disk in bytes. */
   readonly logBytes: () => number;
@@ -88,10 +86,7 @@ export class SnapshotRequests {
   readonly #readings = new Map<number, Reading>();
   #openings: Opening[] = [];
   #tokens = 0;
-  /**
-   * The time at which the next piece of a snapshot may be read, in ms of the monotonic clock. The time is the same for all
-   * readers, so it limits the bytes per second of all of them together.
-   */
+  /** The rate limiter shared by all snapshot transfers: the earliest time for reading the next piece, in monotonic ms. */
   #freeAtMs = 0;
   readonly #timers = new Set<Timer>();
 
@@ -100,11 +95,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * Members that read a snapshot need the log entries after it. So the log may drop entries only up to this index. Infinity
-   * when no member needs any entry.
+   * The highest index up to which the log may be discarded: members that are fetching a snapshot will need the entries
+   * after it. Infinity if there are no such members.
    *
-   * The log keeps no entries for a member when it has become much larger than the snapshot that the member reads. Such a
-   * member reads more slowly than new entries arrive, and would not catch up.
+   * A member is ignored once the log is much larger than its snapshot, because it is too slow ever to catch up.
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -164,10 +158,7 @@ export class SnapshotRequests {
     }
   }
 
-  /**
-   * Closes the snapshots that nobody reads any more. Answers the requests for new snapshots that have waited for the store.
-   * Called at regular intervals.
-   */
+  /** Called periodically. Closes abandoned snapshots, and retries the `#openings` that wait for a flush of the store. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [token, reading] of this.#readings) {
@@ -184,8 +175,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Forgets the snapshots that were read to the end, except the newest ones. These are kept, because a reader may ask for
-   * the last piece again. Snapshots of members (`isOfPeers`) and of clients are counted separately.
+   * Drops all but the newest `finishedSnapshotsMax` completed transfers, either of members (`isOfPeers`) or of clients. The
+   * newest stay because their receivers may retry the last piece.
    */
   #forgetFinished(isOfPeers: boolean): void {
     const finished = [...this.#readings].filter(
@@ -268,7 +259,7 @@ export class SnapshotRequests {
     try {
       if (isNext) this.#advance(reading);
     } catch (error) {
-      // Only this reader gets the error. Nothing else depends on this read.
+      // A store error fails only this snapshot transfer. The node keeps running.
       if (!(error instanceof KvraftError)) throw error;
       this.#close(token, reading);
       return replies.refuse(replyTo, "ErrLevelDB", error.message);

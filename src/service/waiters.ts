@@ -5,8 +5,8 @@ import type { EntryId } from "../raft/types.ts";
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
 export interface Waiter<Reply> extends EntryId {
   /**
-   * Undefined when the deadline has passed and the client has got its answer. Even then, the first waiter for an entry is
-   * kept until the entry is applied. So `join` finds the entry when the client sends the same command again.
+   * Undefined once the request has timed out. The first waiter of a log entry stays even then, so that a retry can `join`
+   * it.
    */
   reply: Reply | undefined;
   readonly deadlineMs: number;
@@ -25,10 +25,7 @@ export interface Waiter<Reply> extends EntryId {
  */
 export class Waiters<Reply> {
   readonly #byIndex = new Map<number, Waiter<Reply>>();
-  /**
-   * The first waiter of each chain, by the name of the session (the numbered writes of one client) and the sequence number
-   * of the write.
-   */
+  /** The first waiter of each pending command, by session name and sequence number. `join` uses it to recognize retries. */
   readonly #bySession = new Map<string, Map<number, Waiter<Reply>>>();
   #count = 0;
 
@@ -54,10 +51,7 @@ export class Waiters<Reply> {
     else if (!others.has(session.sequence)) others.set(session.sequence, waiter);
   }
 
-  /**
-   * Adds a request whose command is in the log already, because the client has sent it before. The request joins the chain
-   * of that entry. Returns false when no such entry waits to be applied.
-   */
+  /** Attaches a retry to the log entry that was proposed for the original command. Returns false if none is pending. */
   join(session: SessionStamp, reply: Reply, deadlineMs: number): boolean {
     const original = this.#bySession.get(session.name)?.get(session.sequence);
     if (original?.session?.bornMs !== session.bornMs) return false;
@@ -67,7 +61,7 @@ export class Waiters<Reply> {
     return true;
   }
 
-  /** Removes and returns the chain of the entry at `index`, whatever the term of the entry is. */
+  /** Removes and returns the linked list of waiters for the log index `index`. The caller must check their term. */
   take(index: number): Waiter<Reply> | undefined {
     const waiter = this.#byIndex.get(index);
     if (waiter === undefined) return undefined;
@@ -78,7 +72,7 @@ export class Waiters<Reply> {
     return waiter;
   }
 
-  /** Removes and returns all chains, in log order. */
+  /** Removes all waiters. Returns one linked list for each log entry, in log order. */
   takeAll(): Waiter<Reply>[] {
     const all = [...this.#byIndex.values()];
     this.#byIndex.clear();

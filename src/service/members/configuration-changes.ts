@@ -9,10 +9,7 @@ import type { Replies, ReplyTo } from "../replies.ts";
 
 export interface ConfigurationChangesOptions {
   readonly nodeId: NodeId;
-  /**
-   * The addresses and the name of this node from its own configuration, and the highest level that it supports. The level
-   * says which commands and formats the cluster may use.
-   */
+  /** This node's configured addresses and name, and the highest feature level that it supports. */
   readonly profile: Profile;
   readonly raft: Raft;
   readonly driver: Driver;
@@ -34,7 +31,9 @@ export class ConfigurationChanges {
     return isJoint(this.#options.members()) || !this.#options.raft.isSettled;
   }
 
-  /** Proposes these members. Returns false, and answers the request, when the proposal is refused. */
+  /**
+   * Proposes `wanted` as the new configuration. If that is not possible, sends a refusal to `replyTo` and returns false.
+   */
   propose(replyTo: ReplyTo, wanted: Members): boolean {
     const { members, driver } = this.#options;
     // Another change of the members is not complete. The client may try again after `leaveJoint` has completed it.
@@ -65,8 +64,8 @@ export class ConfigurationChanges {
   }
 
   /**
-   * Corrects the entry of this node in the list of members when its addresses, name or level have changed. Does nothing when
-   * this node does not lead. Then the class OwnAddress asks the leader for the change.
+   * If this node leads and its addresses, name or supported feature level differ from its entry in the member list,
+   * proposes an update. Followers use `OwnAddress` instead.
    */
   updateOwnProfile(): void {
     const { raft, driver, members, nodeId, profile } = this.#options;

@@ -16,8 +16,8 @@ export interface JoinsOptions extends MemberProgressOptions {
   readonly clusterId: string;
   readonly replies: Replies;
   /**
-   * Returns the highest level in the log of this node, applied or not. The level says which commands and formats the cluster
-   * may use (kv/DESIGN.md), so a new server must support it. Only valid while this node leads.
+   * Returns the highest feature level in the log, including unapplied entries. A joining server must support it. Valid only
+   * on the leader.
    */
   readonly levelInLog: () => number;
   /**
@@ -45,7 +45,8 @@ export class Joins {
   }
 
   /**
-   * Adds a new node as a learner, or stores the new addresses, name or level of a member. Answers when this is committed.
+   * Adds a new node as a learner, or stores the new addresses, name or supported feature level of a member. Answers when
+   * this is committed.
    */
   join(replyTo: ReplyTo, nodeId: NodeId, profile: Profile, deadlineMs: number): void {
     const { members, replies, clusterId, raft } = this.#options;
@@ -107,9 +108,8 @@ export class Joins {
   }
 
   /**
-   * Returns why a member must not move to another address. Undefined when it may. A server with a copy of the member's data
-   * folder has the same node id, but must not move the member. So while the accepted process of the member is connected, the
-   * member can move only to the address that this process announces.
+   * Returns why a member's address change is refused, or undefined if it is allowed. While the member is connected, only
+   * the address from its handshake is allowed. This keeps a server with a copy of its data folder from taking its place.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
     const announced = this.#options.announcedAddress(member.nodeId);
@@ -123,8 +123,8 @@ export class Joins {
 }
 
 /**
- * Returns undefined if other nodes can find a server at these addresses. Otherwise returns a text that says what is wrong.
- * Throws DecodeError if an address or the name is not valid at all. No kvraft server sends such a profile.
+ * Validates a joining server's addresses and name. Returns an error message for a wildcard address such as 0.0.0.0,
+ * otherwise undefined. Throws DecodeError if an address or the name is malformed.
  */
 export function problemOfProfile({ address, peerAddress = address, name }: Profile): string | undefined {
   for (const each of [address, peerAddress]) {

@@ -11,7 +11,7 @@ export interface MemberProgressOptions {
   readonly members: () => Members;
   /** Returns about how many bytes the entries after `index` take in the log of this node. */
   readonly logBytesAfter: (index: number) => number;
-  /** Returns how many bytes of a snapshot a member has got from this node. Undefined when it reads no snapshot. */
+  /** Returns how many bytes of a snapshot a member has fetched from this node. Undefined if it is not fetching one. */
   readonly stateSentTo: (nodeId: NodeId) => SentState | undefined;
 }
 
@@ -26,7 +26,7 @@ export interface MemberProgress extends Profile {
   readonly lagBytes?: number;
   /** Why a learner cannot become a voter yet. Undefined for a learner that has caught up, and for a voter. */
   readonly behind?: string;
-  /** Whether the leader has heard from the member lately. */
+  /** Whether the member has responded to the leader recently. */
   readonly active?: boolean;
 }
 

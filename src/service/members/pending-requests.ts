@@ -2,14 +2,11 @@ import type { Clock } from "../../env/clock.ts";
 import type { Replies, ReplyTo } from "../replies.ts";
 import { memberWaitersMax } from "../service-limits.ts";
 
-/** A request that is answered when the cluster has reached the state that the request asks for. */
+/** A request for a membership change or a leadership transfer, whose reply waits until that is complete. */
 export interface PendingRequest {
   readonly replyTo: ReplyTo;
   readonly deadlineMs: number;
-  /**
-   * Answers the request if its outcome is known now. Returns true when this object is not needed any more: the request was
-   * answered, or a new PendingRequest waits for its outcome.
-   */
+  /** Polled until it returns true, which means that it has sent the reply or has queued a follow-up `PendingRequest`. */
   readonly settle: () => boolean;
   /** Answers the request when this node loses the leadership before `settle` has returned true. */
   readonly lost: () => void;

@@ -9,7 +9,7 @@ import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-/** The longest time in ms that the leader waits for answers of members before it begins a change that needs them. */
+/** Before a membership change, the leader waits at most this many ms for the future voters to show that they are alive. */
 const answerMsMax = 1_000;
 
 /** Returns whether a member has answered this leader after the request for the change arrived. See `heardSinceNow`. */
@@ -40,9 +40,9 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a function that says whether a member has answered this leader after this call, and also within the last two
-   * election timeouts. `isHeard` of Raft is not enough here, because it stays true for a while after a member has crashed.
-   * If the new majority needed that member, nothing could be committed any more.
+   * Returns a liveness check: has a member responded to this leader since this call, and within the last two election
+   * timeouts? Raft's own `isHeard` stays true for a while after a crash. Relying on it alone could create a configuration
+   * without a live majority.
    */
   heardSinceNow(): IsHeard {
     const { raft, nodeId } = this.#options;
@@ -50,16 +50,15 @@ export class VoterChanges {
     return (id) => {
       if (id === nodeId) return true;
       const progress = raft.progress.get(id);
-      // The number falls to 0 when the process of the member ends. So only a higher number is a new answer.
+      // `confirmedContext` resets to 0 when the member's process exits, so only an increase proves a new response.
       return progress?.isHeard === true && progress.confirmedContext > (before.get(id) ?? 0);
     };
   }
 
   /**
-   * Waits until enough members have answered: each learner that becomes a voter, and a majority of the future voters. This
-   * shows that the cluster can work after the change. Then calls `#change`, which proposes the change. The wait also ends
-   * after `answerMsMax`, or when the missing members seem to be down. If answers are missing then, `#change` refuses the
-   * request.
+   * Starts a membership change. First waits for a response from each promoted learner and from a majority of the future
+   * voters, to be sure that the new configuration can commit. Refuses the change if they seem to be down, or do not respond
+   * within `answerMsMax`.
    */
   start(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
     const { clock, replies } = this.#options;
@@ -81,7 +80,7 @@ export class VoterChanges {
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
-  /** Whether waiting is useful: the members that seem to be up are enough for the change. */
+  /** Whether `#hasEnough` would become true if every recently active member responded. If not, waiting is pointless. */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;
     return this.#hasEnough(change, (id) => id === nodeId || raft.progress.get(id)?.isHeard === true);
@@ -107,7 +106,9 @@ export class VoterChanges {
     this.#pending.add({ replyTo, deadlineMs, settle, lost });
   }
 
-  /** Proposes the change. Returns false, and answers the request, when the change is refused. */
+  /**
+   * Proposes the joint configuration for `change` if it is safe. Otherwise sends a refusal to `replyTo` and returns false.
+   */
   #begin(replyTo: ReplyTo, change: VoterChange, isHeard: IsHeard): boolean {
     const { members, replies } = this.#options;
     const wanted = withVoters(members(), change);

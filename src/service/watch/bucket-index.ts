@@ -2,28 +2,31 @@ import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { Bucket } from "./watcher.ts";
 
-/** Only this many bytes of a key choose its buckets. So the work for one changed key has a limit. */
+/** Watchers are indexed by a key prefix of at most this many bytes. This bounds the cost of matching a changed key. */
 const prefixBytesMax = 128;
 
-/** The buckets whose prefixes have one length, by the hash of the prefix. */
+/** All `Bucket`s of watchers whose key prefix has `length` bytes, indexed by the hash of the prefix. */
 interface Table {
   readonly length: number;
-  /** Whether the buckets are for single keys. Then longer keys do not belong to them. */
+  /** True if these buckets watch exact keys instead of prefixes, so that longer keys do not match. */
   readonly isWhole: boolean;
   readonly buckets: Map<number, Bucket>;
 }
 
 /**
- * Finds the buckets that a changed key belongs to. That takes one look-up for each length of the watched prefixes, however
- * many watches there are. A bucket may get keys that none of its watchers wants, so each watcher still checks its range.
+ * Finds the watchers of a changed key. Watchers are grouped into `Bucket`s by key prefix, so a search takes one hash lookup
+ * per distinct prefix length. False positives are possible: each watcher must still check its own range.
  */
 export class BucketIndex {
   /** Sorted by length. */
   readonly #tables: Table[] = [];
-  /** The number of the newest bucket. */
+  /** The `Bucket.number` of the most recently created bucket. */
   lastNumber = 0;
 
-  /** Counts a watcher of this range, and returns its bucket. A new bucket gets the events from the revision `since` on. */
+  /**
+   * Returns the bucket for a new watcher of `range`, and increments its `watcherCount`. If the bucket has to be created, it
+   * collects events from the revision `since` on.
+   */
   join(range: KeyRange, since: number): Bucket {
     const { buckets, length } = this.#tableOf(range);
     const hash = hashOf(range.start, 0, length, 0);
@@ -40,7 +43,7 @@ export class BucketIndex {
     if (table.buckets.size === 0) this.#tables.splice(this.#tables.indexOf(table), 1);
   }
 
-  /** Returns the buckets of a key, or undefined when it has none. */
+  /** Returns the buckets whose watchers may be interested in `key`, or undefined if there are none. */
   find(key: Bytes): Bucket[] | undefined {
     let found: Bucket[] | undefined;
     let hash = 0;
@@ -71,7 +74,7 @@ export class BucketIndex {
   }
 }
 
-/** Returns a number of bytes at the beginning of `start` with which all keys of the range begin. */
+/** Returns the length of a prefix that all keys in the range share, at most `prefixBytesMax`. */
 function sharedLength({ start, end }: KeyRange): number {
   if (end === undefined) return 0;
   const most = Math.min(start.length, prefixBytesMax);
@@ -82,7 +85,7 @@ function sharedLength({ start, end }: KeyRange): number {
   return length;
 }
 
-/** Continues the hash of the bytes before `start` up to `end`. */
+/** Extends `before`, the hash of the first `start` bytes of `key`, to the hash of its first `end` bytes. */
 function hashOf(key: Bytes, start: number, end: number, before: number): number {
   let hash = before;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ key[at]!, 0x0100_0193);

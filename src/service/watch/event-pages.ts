@@ -8,20 +8,23 @@ import { placeOf, type RecentEvents } from "./recent-events.ts";
 import { eventPageBytes, pageEventBytes, preserveMs, recentBytesMax, watchTurnMs } from "./watch-limits.ts";
 import type { KeptEvent, Position, Watcher } from "./watcher.ts";
 
-/** A page, and the position of its watcher after it. */
+/** A page of events for a watcher, and the position at which the watcher's next page starts. */
 export interface Step extends Position {
   readonly page: EventPage;
 }
 
-/** While a page is made, the clock is read after this many events. */
+/** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 
-/** Makes the pages of watchers. Watchers with the same selection and position get the same page within one turn. */
+/**
+ * Builds the pages (batches of events) that are sent to watchers. Within one turn of the event loop, watchers with the same
+ * selection and position share one page.
+ */
 export class EventPages {
   readonly #clock: Clock;
   readonly #machine: StateMachine;
   readonly #recent: RecentEvents;
-  /** The pages of this turn of the event loop, by the first event that was looked at. */
+  /** A cache of the pages built in this turn of the event loop, keyed by the event at which each page's scan started. */
   readonly #made = new Map<KeptEvent, { readonly selection: Selection; readonly step: Step }>();
   #empty: EventPage = { events: [], upTo: 0 };
 
@@ -42,8 +45,9 @@ export class EventPages {
   }
 
   /**
-   * Returns the next page of a watcher. `events` has all events of its bucket from its position to the revision `upTo`.
-   * Returns undefined when a compaction has removed a value. Throws a KvraftError when the store cannot be read.
+   * Returns the next page of a watcher. `events` must contain all events of `watcher.bucket` from the watcher's position to
+   * the revision `upTo`. Returns undefined when a compaction has removed a value. Throws a KvraftError when the store
+   * cannot be read.
    */
   next(
     watcher: Watcher,
@@ -65,8 +69,8 @@ export class EventPages {
   }
 
   /**
-   * Reads the records of recent events before a compaction up to `revision` removes them. So a watcher that keeps up
-   * survives a compaction up to the present. Begins with the newest event, and stops when time or memory is used up.
+   * Caches the values of recent events before a compaction up to `revision` discards them. Otherwise watchers that are only
+   * slightly behind would fail with ErrCompacted. Goes from newest to oldest until its time or memory budget is spent.
    */
   preserve(revision: number): void {
     const { events } = this.#recent;
@@ -106,7 +110,10 @@ export class EventPages {
     return { page: { events: chosen, upTo: revision - 1 }, revision, passed: at - placeOf(events, revision) };
   }
 
-  /** Returns undefined when a record is compacted. A recent event keeps the records that are read. */
+  /**
+   * Returns `event` with its records loaded, or undefined if they are compacted away. With `isRecent`, caches them in
+   * `event`.
+   */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);
     const previous = withPrevious ? this.#read(event, "previous", isRecent) : undefined;
@@ -140,7 +147,7 @@ function isSame(a: Selection, b: Selection): boolean {
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&
-    // No watch has an empty end, because its range would be empty.
+    // Empty bytes can stand for a missing `end`: a watch whose `end` is really empty is refused when it opens.
     equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

@@ -4,14 +4,16 @@ import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 
-/** Returns an event with a copy of the key, for this many buckets. */
+/**
+ * Creates a `KeptEvent` with a copy of `key`. `bucketCount`, the number of buckets that will list it, affects only `bytes`.
+ */
 export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
   const record = kind === "put" ? "unread" : undefined;
   const bytes = objectBytes + key.length + 8 * bucketCount;
   return { revision, kind, key: copyBytes(key), record, previous: "unread", bytes };
 }
 
-/** Returns the place of the first event with this revision or a later one. */
+/** Returns the index of the first event at or after `revision` in the sorted `events`, or their length if there is none. */
 export function placeOf(events: readonly KeptEvent[], revision: number): number {
   let low = 0;
   for (let high = events.length; low < high; ) {
@@ -24,9 +26,9 @@ export function placeOf(events: readonly KeptEvent[], revision: number): number 
 
 /** Keeps the newest events of watched keys in memory, each one once for all watchers. */
 export class RecentEvents {
-  /** In the order of the revisions. */
+  /** The cached events, sorted by revision. */
   readonly events: KeptEvent[] = [];
-  /** The buckets that have some of the events. */
+  /** The buckets whose `recent` list is not empty. */
   readonly #buckets = new Set<Bucket>();
   #bytes = 0;
 
@@ -41,9 +43,9 @@ export class RecentEvents {
     this.trim();
   }
 
-  /** Keeps a record with one of the events, for the next watcher. The caller calls `trim` afterwards. */
+  /** Caches `record` in `event[field]`, so that other watchers need not read it from the store. Call `trim` afterwards. */
   keep(event: KeptEvent, field: "record" | "previous", record: KeyRecord | undefined): void {
-    // A value from the store may be a small part of a large block.
+    // Copy the value: as a view, it could keep a large block of the store in memory.
     event[field] = record && { ...record, value: copyBytes(record.value) };
     const bytes = record === undefined ? 0 : objectBytes + record.value.length;
     event.bytes += bytes;

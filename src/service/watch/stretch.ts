@@ -5,18 +5,21 @@ import { objectBytes, stretchBytes } from "./watch-limits.ts";
 import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
 
 /**
- * The events of some revisions in a row, read from the store and sorted into the buckets. All watchers that are behind at
- * these revisions use one stretch. So 10,000 watches that resume together read the history once.
+ * The events of a range of past revisions, read from the store and grouped by `Bucket`. Lagging watchers share one
+ * `Stretch`, so 10,000 watches that resume together read the history only once.
  */
 export class Stretch {
-  /** The last revision. */
+  /** The last revision whose events were loaded. */
   readonly upTo: number;
   readonly #from: number;
-  /** The stretch knows nothing about buckets with higher numbers. */
+  /** The highest `Bucket.number` when the events were loaded. No events were collected for buckets created later. */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();
 
-  /** Requires a revision above the compacted one that exists. Throws a KvraftError when the store cannot be read. */
+  /**
+   * Loads about `stretchBytes` of events, starting at the revision `from`, which must exist and be above
+   * `machine.compactRevision`. Throws a KvraftError if the store cannot be read.
+   */
   constructor(machine: StateMachine, index: BucketIndex, from: number) {
     this.#from = from;
     this.#lastBucket = index.lastNumber;
@@ -31,7 +34,7 @@ export class Stretch {
     }
   }
 
-  /** Whether the stretch has the next events of this watcher. */
+  /** Whether the loaded events include those that this watcher needs next. */
   serves({ revision, bucket }: Watcher): boolean {
     return revision >= this.#from && revision <= this.upTo && bucket.number <= this.#lastBucket;
   }

@@ -29,13 +29,13 @@ export interface WatchRequestsOptions {
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
-/** What the connections share in one turn of the event loop. */
+/** State for one turn of the event loop: a cache of encoded pages of events, and the connections with a buffered page. */
 interface Turn {
   readonly encoded: Map<EventPage, Bytes>;
   readonly unwritten: Set<Notices>;
 }
 
-/** The adapter of the native protocol for watches. kv/history/watch-messages.ts describes the bytes. */
+/** Connects `Watches` to kvraft's wire protocol: decodes requests and encodes events (kv/history/watch-messages.ts). */
 export class WatchRequests {
   readonly #options: WatchRequestsOptions;
   readonly #notices = new WeakMap<Connection<ConnectionInfo>, Notices>();
@@ -45,7 +45,7 @@ export class WatchRequests {
     this.#options = options;
   }
 
-  /** Carries out the orders of a request. Returns false for a request of another method. Throws DecodeError. */
+  /** Handles a watch request, which is a list of `WatchOrder`s. Returns false for any other method. Throws DecodeError. */
   dispatch(replyTo: ReplyTo, reader: ByteReader): boolean {
     if (replyTo.method !== method.watch) return false;
     const { replies, freshness, markDirty } = this.#options;
@@ -61,7 +61,7 @@ export class WatchRequests {
     return true;
   }
 
-  /** Writes the pages of this turn of the event loop to their connections. */
+  /** Writes the buffered pages of events to their connections. Called at the end of each turn of the event loop. */
   turnEnds(): void {
     const { encoded, unwritten } = this.#turn;
     if (unwritten.size === 0) return;
@@ -73,7 +73,7 @@ export class WatchRequests {
   #carryOut(notices: Notices, order: WatchOrder): void {
     const { watches } = this.#options;
     const { type, id } = order;
-    // The watch may have ended while the order was on its way.
+    // An unknown id is no error: the server may have ended the watch while this request was in flight.
     const watcher = notices.watchers.get(id);
     if (watcher !== undefined) {
       if (type === "resume") return watches.resume(watcher);
@@ -88,16 +88,22 @@ export class WatchRequests {
   }
 }
 
-/** The watches of one connection, and the notices to them. Watches that get the same page in a row share one notice. */
+/**
+ * Holds the watches of one connection, and writes the server's messages (notices) to them. Consecutive identical pages of
+ * events are merged into one message with several watch ids.
+ */
 class Notices {
   readonly connection: Connection<ConnectionInfo>;
   readonly watchers = new Map<number, Watcher>();
-  /** The numbers of notices and of requests so far. */
+  /**
+   * How many watch messages were sent and watch requests received on this connection. The client checks both to detect
+   * loss.
+   */
   count = 0;
   requestCount = 0;
   readonly #turn: Turn;
   readonly #markDirty: WatchRequestsOptions["markDirty"];
-  /** The last page, which is not written yet, and the watches that get it. */
+  /** An encoded page of events, buffered so that more watches can share its message. `#ids` lists its recipients. */
   #page: Bytes | undefined;
   #ids: number[] = [];
 
@@ -124,7 +130,7 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // The copy of a large value takes time. So it is made now, within the time limit for watches.
+    // Write a large page at once, so that the time for copying it is charged to the budget `watchTurnMs`.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -133,7 +139,8 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // Only a page for a single watch can be this large. The watch stays paused until the client closes it.
+    // A page that exceeds a frame fails its watch. `ids` has one entry here, because large pages are never merged. The
+    // watcher stays paused until the client closes it.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);
@@ -196,8 +203,8 @@ class NativeSink implements WatchSink {
   }
 }
 
-/** After these statuses, another node may be able to continue the watch. */
+/** Errors that are specific to this node: the client may retry the watch on another node. */
 const ofThisNode: ReadonlySet<Status> = new Set(["ErrWrongLeader", "ErrLevelDB", "ErrLevel"]);
-/** The most bytes before the page in a notice for one watch. */
+/** The maximum size of the header of a message that carries a page of events to a single watch. */
 const noticeHeadBytes = 18;
 const tooLargeText = `An event has more than ${frameBodyBytesMax} bytes; watch without previous values`;

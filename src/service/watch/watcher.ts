@@ -10,17 +10,17 @@ import type { RefusalFacts, Source } from "../caller.ts";
 export interface WatchSink {
   readonly source: Source;
   /**
-   * Takes the next page. The first page has no events. After a page with events, the next page comes only after
-   * `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
+   * Receives the next page (batch) of events. The first page has no events. After a page with events, the next page comes
+   * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
    */
   page(page: EventPage): void;
-  /** Answers `Watches.askProgress`: `upTo` of the last page is the answer. */
+  /** Called in response to `Watches.askProgress`, right after a page whose `upTo` says how far the watch has come. */
   progress(): void;
   /** The service has refused or ended the watch. This is the last call. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;
 }
 
-/** A change of a key. Its records are read when a watcher needs them. */
+/** A change of a key, held in memory for watchers. `record` and `previous` are loaded from the store on demand. */
 export interface KeptEvent {
   readonly revision: number;
   readonly kind: EventKind;
@@ -31,9 +31,9 @@ export interface KeptEvent {
   bytes: number;
 }
 
-/** The watchers whose keys all begin with the same bytes, and the recent events of all keys that begin so. */
+/** A group of watchers whose ranges share a key prefix, with the recent events of the keys under that prefix. */
 export class Bucket {
-  /** A later bucket has a higher number. */
+  /** A serial number, assigned in the order in which buckets are created. */
   readonly number: number;
   /** `recent` has all events of the bucket from this revision on. */
   since: number;
@@ -48,27 +48,31 @@ export class Bucket {
   }
 }
 
-/** A place in the events of a bucket. */
+/** A watcher's cursor: where its next page of events starts. */
 export interface Position {
   /** The first revision whose events were not all sent. */
   readonly revision: number;
-  /** How many events of the bucket in this revision are done. Above 0 only inside of a revision that needs several pages. */
+  /**
+   * How many of the bucket's events in `revision` were already sent or filtered out. 0 unless a page ended in mid-revision.
+   */
   readonly passed: number;
 }
 
-/** One open watch. It holds a position and no events, so a watcher that does not read costs no further memory. */
+/**
+ * One open watch. It stores only a position in the history and queues no events, so a slow client costs no extra memory.
+ */
 export class Watcher implements Linked<Watcher>, Position {
   readonly sink: WatchSink;
   readonly selection: Selection;
   readonly bucket: Bucket;
   revision: number;
   passed = 0;
-  /** `upTo` of the last page. */
+  /** The revision last reported to the client as completely delivered (`EventPage.upTo`). */
   toldUpTo = 0;
-  /** Whether the next page is sent even if it has no events. */
+  /** Forces the next page to be sent even if it has no events, to report progress to the client. */
   isPageDue = false;
   isProgressAsked = false;
-  /** Whether the watcher has got a page with events, and has not asked for the next one. */
+  /** Flow control: true after a page with events was sent, until the client asks for the next one. */
   isPaused = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;
@@ -90,7 +94,7 @@ export class Watcher implements Linked<Watcher>, Position {
   moveTo(queue: LinkedList<Watcher> | undefined): void {
     this.#queue?.remove(this);
     this.#queue = queue;
-    // A paused watcher must not keep its former neighbours in memory.
+    // Clear the old list links, so that they do not keep other watchers from being garbage collected.
     this.previous = this.next = undefined;
     queue?.add(this);
   }

@@ -22,7 +22,7 @@ export interface WatchesOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "schedule">;
-  /** Gets the revisions that watchers still need, so that the leader does not compact them yet. */
+  /** Records the revisions that watchers still need, so that the leader does not compact them yet. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly limits: { readonly keyBytes: number };
 }
@@ -59,9 +59,9 @@ export class Watches implements HistoryListener {
   readonly #catchingUp = new LinkedList<Watcher>();
   #stretch: Stretch | undefined;
   #count = 0;
-  /** The last look at all watchers, with the revisions of that moment. */
+  /** The last periodic run of `sweep`: its serial number, its monotonic time, and the database's revision at that time. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
-  /** Whether the history was compacted since the last look at all watchers. */
+  /** Whether the history was compacted since `sweep` last ran. */
   #wasCompacted = false;
 
   constructor(options: WatchesOptions) {
@@ -81,8 +81,8 @@ export class Watches implements HistoryListener {
 
   /**
    * Opens a watch for the events from the revision `from` on. A revision that this node has not reached is allowed: the
-   * client may come from a node that is further. Calls the sink at once, with the first page or with a refusal. Returns
-   * undefined after a refusal.
+   * client may come from a node that is ahead of this one. Calls the sink at once, with the first page or with a refusal.
+   * Returns undefined after a refusal.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
@@ -107,20 +107,20 @@ export class Watches implements HistoryListener {
     return watcher;
   }
 
-  /** Allows the next page with events. */
+  /** Unpauses a watcher when its client asks for more. A watcher pauses after each page that has events. */
   resume(watcher: Watcher): void {
     if (!watcher.isPaused) return;
     watcher.isPaused = false;
     this.#enqueue(watcher);
   }
 
-  /** Sends the next page even if it has no events, and then calls `progress` of the sink. */
+  /** Requests a progress report: the watcher's next page is sent even if it is empty, followed by `sink.progress()`. */
   askProgress(watcher: Watcher): void {
     watcher.isProgressAsked = true;
     this.#sendProgress(watcher);
   }
 
-  /** Ends a watch without a call of its sink. */
+  /** Removes a watch without calling `sink.ended`. Does nothing if it is already closed. */
   close(watcher: Watcher): void {
     const { source } = watcher.sink;
     const all = this.#sources.get(source)?.all;
@@ -133,7 +133,7 @@ export class Watches implements HistoryListener {
     source.hold(-bytesOf(watcher));
   }
 
-  /** Called when a client has read enough of its earlier pages. */
+  /** Resumes the watchers of a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     const blocked = this.#sources.get(source)?.blocked;
     while (blocked?.first !== undefined) this.#enqueue(blocked.first);
@@ -149,7 +149,9 @@ export class Watches implements HistoryListener {
     this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
   }
 
-  /** Sends pages until this turn of the event loop has no time left for them. The next turn sends the rest. */
+  /**
+   * Sends events to the queued watchers until this event loop turn's budget is spent. Schedules another turn for the rest.
+   */
   turnEnds(): void {
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
@@ -166,7 +168,10 @@ export class Watches implements HistoryListener {
     if (this.#hasWork) driver.schedule();
   }
 
-  /** Frees memory, tells idle watchers the revision, and keeps the history of the others. Called several times a second. */
+  /**
+   * Periodic upkeep: drops old cached events, sends the current revision to idle watchers, and protects the revisions that
+   * other watchers still need from automatic compaction. Called several times a second.
+   */
   sweep(): void {
     const { clock, machine, revisionsInUse } = this.#options;
     const { revision, compactRevision } = machine;
@@ -222,7 +227,9 @@ export class Watches implements HistoryListener {
     return (this.#ready.first ?? this.#catchingUp.first ?? this.#behind.first) !== undefined;
   }
 
-  /** Queues the idle watchers of a bucket. They have missed nothing before `revision`. */
+  /**
+   * Moves a bucket's idle watchers to `#ready`. They skip ahead to `revision`, because they have no earlier events pending.
+   */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
       watcher.revision = Math.max(watcher.revision, revision);
@@ -262,7 +269,8 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // The client holds the first part of a revision back until a page says that the revision is complete.
+    // If a revision spans several pages, the client buffers its events. So send the page that completes it even if it is
+    // empty.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
@@ -277,7 +285,10 @@ export class Watches implements HistoryListener {
     watcher.isPageDue = watcher.isProgressAsked = false;
   }
 
-  /** Reads the next events of `first` from the store. All watchers that need these events begin to catch up. */
+  /**
+   * Loads the events that the lagging watcher `first` needs next from the store. Moves every watcher that can use them from
+   * `#behind` to `#catchingUp`.
+   */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
     if (first.revision <= machine.compactRevision) return this.#end(first, this.#compacted(first.revision));
@@ -304,7 +315,7 @@ export class Watches implements HistoryListener {
     }
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
-    // The range of a single key ends with a bound that is one byte longer.
+    // Allow `end` one extra byte: a watch of a single key uses that key plus a zero byte as its `end`.
     const keyBytes = Math.max(start.length, (end?.length ?? 0) - 1);
     if (keyBytes > limits.keyBytes)
       return {
@@ -326,7 +337,7 @@ export class Watches implements HistoryListener {
     return { status: "ErrCompacted", text, oldestRevision };
   }
 
-  /** Ends a watch after an error of the store. The node continues, because a read changes nothing. Throws other errors. */
+  /** Fails one watch after a store error (KvraftError); a failed read need not stop the node. Rethrows any other error. */
   #endUnreadable(watcher: Watcher, error: unknown): void {
     if (!(error instanceof KvraftError)) throw error;
     this.#end(watcher, { status: "ErrLevelDB", text: error.message });
