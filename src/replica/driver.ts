@@ -207,9 +207,11 @@ export class Driver {
     return problem;
   }
 
+  /** Proposes a command. A refusal does not make the driver run again, so a caller may try in each turn. */
   start(command: Bytes): StartResult {
-    this.schedule();
-    return this.#raft.start(command);
+    const result = this.#raft.start(command);
+    if (result.ok) this.schedule();
+    return result;
   }
 
   /**

@@ -60,9 +60,9 @@ export class Expiry {
     if (passedMs === 0 || (this.#hasBacklog && this.#pending.length > 0)) return;
     const count = this.#hasBacklog ? Math.min(passedMs * backlogCountPerMs, expireCountMax) : usualCount;
     const started = driver.start(expireCommand(time.nextStampMs(), preparedWallMs, count));
-    // Record the attempt even if Raft refused it, so that it is not retried within the same millisecond.
+    if (!started.ok) return;
     this.#proposedMs = preparedMs;
-    if (started.ok) this.#pending.push(started.index);
+    this.#pending.push(started.index);
   }
 
   /**

@@ -5,11 +5,12 @@ import { KvraftError } from "../../src/lib/error.ts";
 import { CrashDisk } from "../raftlog/crash-disk.ts";
 import { Bench, ids, own, peer, put } from "./driver-bench.ts";
 
-test("a refused change of the members schedules no turn, because it is tried again at the end of each", () => {
+test("a refused command or change of the members schedules no turn, because it is tried again in each", () => {
   const bench = new Bench(3);
   bench.run(1);
   bench.events.length = 0;
   expect(bench.driver.changeConfiguration(emptyBytes)).toMatchObject({ ok: false });
+  expect(bench.driver.start(put("a"))).toMatchObject({ ok: false });
   bench.clock.run(0);
   expect(bench.events).toEqual([]);
 });

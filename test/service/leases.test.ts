@@ -135,20 +135,35 @@ test("the renewals of one turn share a log entry, and each gets its own answer, 
     );
     for (const [at, reply] of replies.entries())
       expect(renewedIn((await answer(reply)).payload)).toEqual([0, 1_000 * (at + 1)]);
-    expect(await lastIndex(client)).toBeWithin(before + 1, before + 4);
+    // The network delivers the requests in several pieces, so they arrive in several turns.
+    expect(await lastIndex(client)).toBeWithin(before + 1, before + numbers.length / 2);
   }
   const large = [1, 2].map(() => client.propose(renewCommand(new Array(renewalsMax).fill(lease))));
   for (const reply of large) expect(renewedIn((await answer(reply)).payload)).toHaveLength(renewalsMax);
 });
 
 test("a put-if-absent right after the time to live succeeds", async () => {
-  const client = await start();
+  const client = await start(1);
   const comparisons = [{ subject: "created", relation: "equal", keys: key, operand: 0 }] as const;
-  for (let ttlMs = 10; ttlMs < 30; ttlMs++) {
-    const transaction = { ...transactionOf([put("a", { expiry: { ttlMs } })]), comparisons };
-    const reply = client.propose(bytesOf({ type: "transaction", ...head, transaction }));
-    await world.run(ttlMs === 10 ? 30 : ttlMs);
-    expect(decodeTransactionResult(new ByteReader(reply.payload), transaction).isTrue).toBe(true);
+  const ifTrue = [put("a", { expiry: { ttlMs: 57 } }), { type: "get", key } as const];
+  // The expiry of the key "clock" shows when the servers have refused to put the key.
+  const ifFalse = [
+    put("clock", { expiry: { ttlMs: 10_000 } }),
+    { type: "get", key: toUtf8("clock") } as const,
+  ];
+  const transaction = { ...transactionOf(ifTrue), comparisons, ifFalse };
+  const replies: RawReply[] = [];
+  for (; replies.length < 500; await world.run(1))
+    replies.push(client.propose(bytesOf({ type: "transaction", ...head, transaction })));
+  let expires = 0;
+  for (const reply of replies) {
+    const { isTrue, results } = decodeTransactionResult(
+      new ByteReader((await answer(reply)).payload),
+      transaction,
+    );
+    const found = results[1]!.record!.expires!;
+    expect(isTrue).toBe(found - (isTrue ? 57 : 10_000) >= expires);
+    if (isTrue) expires = found;
   }
 });
 
