@@ -14,7 +14,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** A Lock. Another process can name it by these two fields, which `kvraft lock` passes to its command. */
+/** Identifies a held lock. `kvraft lock` passes both fields to its child process, which can use them for `whileHeld`. */
 export interface HeldLock {
   readonly key: GivenBytes;
   readonly fence: number;
@@ -38,8 +38,8 @@ export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number
 }
 
 /**
- * Returns a promise for a call. `begin` starts the call. It returns a function that rejects the promise, for the case
- * that `signal` is aborted.
+ * Wraps a call in a promise that `signal` can abort. `begin` starts the call and returns an abort handler, which must
+ * reject the promise. `name` describes the call in error messages.
  */
 export function abortable<T>(
   signal: AbortSignal | undefined,

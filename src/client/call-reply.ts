@@ -26,15 +26,9 @@ export interface Failure {
   readonly leader: Address | undefined;
   /** Whether the attempt got no reply within its time limit. */
   readonly isLate: boolean;
-  /**
-   * True when there was no connection in time, so the request was not sent. The client continues to connect to the
-   * server.
-   */
+  /** True when the request was not sent because connecting took too long. Connecting continues in the background. */
   readonly isDialling?: boolean;
-  /**
-   * The leader's lease time, in ms. Lease time is a clock of the cluster that runs only while a leader works. Undefined
-   * when the reply does not contain it.
-   */
+  /** The leader's reading of the cluster's lease clock, in ms. Undefined when the reply does not contain it. */
   readonly timeMs?: number;
   /** Only with the code ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number;
@@ -42,8 +36,8 @@ export interface Failure {
 }
 
 /**
- * Decodes the result of a call. `by.read` decodes the payload of an answer. A reply that cannot be decoded counts as a
- * lost reply, because the server may have carried out the request.
+ * Decodes an RPC result into a `Reply`, using `by.read` for the payload. A malformed reply is treated like a lost reply,
+ * because the server may have executed the request.
  */
 export function replyOf<Payload>(
   result: CallResult,

@@ -22,7 +22,10 @@ export type Change =
   /** Removes the history before `revision`. 0 stands for the present revision. */
   | { readonly type: "compact"; readonly revision: number };
 
-/** Sends a change to the servers, and returns what `read` decodes from their answer. `name` is the action, for errors. */
+/**
+ * Sends a change to the servers, and returns what `read` decodes from their answer. `name` describes the call in error
+ * messages.
+ */
 export type SendChange = <Result>(
   name: string,
   change: Change,
@@ -30,12 +33,15 @@ export type SendChange = <Result>(
   options: WriteOptions,
 ) => Promise<Result>;
 
-/** Returns a transaction as a change for the write queue. Throws TypeError when it has too many parts. */
+/**
+ * Returns a transaction as a change for the write queue. Throws TypeError when it has too many comparisons and
+ * operations.
+ */
 export function changeOf(transaction: Transaction, ignoresResults = false): Change {
   return { type: "transaction", transaction, bytes: bytesIn(transaction), ignoresResults };
 }
 
-/** Returns the approximate size in bytes. Text counts as ASCII. */
+/** Estimates the size of a change in bytes, assuming one byte per character of a string. */
 export function sizeOf(change: Change): number {
   if (change.type === "put") return change.key.length + change.value.length;
   if (change.type === "delete") return change.key.length;
@@ -47,7 +53,7 @@ export function methodOf({ type }: Change): Method {
   return type === "delete" ? method.delete : method.propose;
 }
 
-/** Appends the change as a command. The leader fills in the time and the author. */
+/** Encodes the change as a command into `body`. The time and user fields stay 0, because the leader fills them in. */
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
   const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
   const { type } = change;
@@ -58,7 +64,7 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
   else encodeCommand(body, { type, ...head, revision: change.revision });
 }
 
-/** Returns the approximate size in bytes. Throws TypeError when the transaction has more parts than allowed. */
+/** Estimates the size of a transaction in bytes. Throws TypeError when it has too many comparisons and operations. */
 function bytesIn(transaction: Transaction): number {
   const size = { parts: 0, bytes: 0 };
   addSize(size, transaction, 1);

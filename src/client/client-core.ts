@@ -24,15 +24,15 @@ import { WriteQueue } from "./write-queue.ts";
 
 export class ClientCore {
   readonly env: ClientEnv;
-  /** The time limit of a call that names none. */
+  /** The default timeout of a call, in ms. */
   readonly timeoutMs: number;
   readonly cluster: ExpectedCluster;
   readonly search: LeaderSearch;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
-  /** Returns a text that no other call of any client returns. */
+  /** Returns a random string that is unique across all clients. Session names and lease ids are made from it. */
   readonly newName: () => string;
-  /** Sends a change that was checked already. */
+  /** Queues a write whose arguments are already validated. With `whileHeld`, makes the write conditional on that lock. */
   readonly send: SendChange = withLockCondition((name, change, read, options) =>
     this.write(name, () => change, read, options),
   );
@@ -58,7 +58,7 @@ export class ClientCore {
 
   write<T>(
     name: string,
-    /** Returns the change. Throws TypeError when an argument is not valid. Then the call rejects with this error. */
+    /** Builds the change from the caller's arguments. If it throws, the write rejects with that error. */
     changeOf: () => Change,
     read: (payload: ByteReader, head: AnswerHead) => T,
     options: CallOptions,

@@ -11,18 +11,18 @@ import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./given-options.ts";
 
-/** The `timeout` of the configuration file that each end comes from, in ms. */
+/** For each connection that `getClientEnds` has created, the `timeout` from its configuration file, in ms. */
 const configuredTimeouts = new WeakMap<ClientEnd, number>();
 
-/** Returns the time limit of the file that `getClientEnds` has read these ends from, in ms. Undefined for other ends. */
+/** Returns the configuration file's `timeout` in ms if `getClientEnds` created these connections, otherwise undefined. */
 export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefined {
   return ends.map((end) => configuredTimeouts.get(end)).find((timeoutMs) => timeoutMs !== undefined);
 }
 
 /**
- * Reads a client configuration file (YAML: `servers`, `timeout` and `clusterId`), and returns one ClientEnd (a
- * connection to one server) for each server. A client of these ends uses `timeout` and `clusterId` as its defaults.
- * Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
+ * Reads a client configuration file (YAML: `servers`, `timeout` and `clusterId`), and returns one ClientEnd (a connection
+ * to one server) for each server. A client made from them uses `timeout` and `clusterId` as its defaults. Throws a
+ * KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const text = readConfigFile(path, configBytesMax);

@@ -6,8 +6,7 @@
 export const inFlightMax = 128;
 /**
  * The writes of one client that are in flight have at most this total size, in bytes. A single larger write is sent
- * alone. The leader reads the requests of a connection in order. So a read waits until the leader has received all
- * writes before it, and more bytes would take too long.
+ * alone. Reads share the connection and wait behind these writes, so a higher limit would delay reads too much.
  */
 export const inFlightBytesMax = 16 * 1024 * 1024;
 /**
@@ -16,43 +15,41 @@ export const inFlightBytesMax = 16 * 1024 * 1024;
  */
 export const readsInFlightMax = 1024;
 /**
- * The time limit of one attempt to send a request, in ms. The client makes new attempts until one succeeds or the time
- * limit of the call has passed. An attempt has much less time than the call, so that the client soon leaves a leader
- * that hangs.
+ * The timeout of one attempt to send a request, in ms. It is much shorter than the default timeout of the whole call, so
+ * that there is time to retry on another server when the leader hangs.
  */
 export const attemptTimeoutMs = 1500;
 /**
- * The client waits this long for a connection to one server, in ms. Then it asks the next server, and continues to
- * connect to the first one. A connection to the other side of the earth takes longer than this, but it may be ready
- * when the client asks that server again.
+ * How long the client waits for a connection to a server before it tries the next server, in ms. Connecting continues in
+ * the background, so a distant server may be ready when the client tries it again.
  */
 export const connectPatienceMs = 300;
 /**
- * When an attempt has at most this much time (ms) before the deadline of its call, even a healthy server may not answer.
- * So the error of the call then names the failure of an earlier attempt, if there was one.
+ * An attempt with a timeout of at most this many ms can time out even on a healthy server. The call's error message
+ * ignores such a timeout if there is an earlier failure to report.
  */
 export const lastMomentMs = 50;
-/** The reason in an error when no attempt was made. */
+/** The reason that an error message gives when a call fails before any attempt has failed. */
 export const noneAsked = "no server was asked";
 /**
- * A session is the numbered writes of one client. The servers end a session after some time without a write. After half
- * of this time, in ms, the client opens a new session instead of using the old one.
+ * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
+ * session after twice this time.
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * The client rejects a call this long after its deadline, in ms. The last attempt ends at the deadline, and its result
- * says whether the request was sent. The error needs this result, so the client waits for it.
+ * How long after a call's deadline the client rejects the call, in ms. The delay lets the last attempt, which times out
+ * at the deadline, report whether its request was sent.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */
 export const clientCloseGraceMs = 1000;
-/** The time limit for the status of one node, in ms. */
+/** How long `status()` waits for each node's answer, in ms. */
 export const statusTimeoutMs = 1000;
 /** `members()` looks for the leader for at most this long, in ms. Then it accepts the list of any other member. */
 export const membersPatienceMs = 2000;
 /**
- * A client reads a snapshot in pieces, and requests a piece again when the reply is lost. The time limit of a piece is
- * enough for this many attempts. Example: when it is 6 s, each attempt has 2 s.
+ * The timeout for fetching one piece of a snapshot is split among this many attempts, so that there is time to retry
+ * after a lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
  */
 export const snapshotTriesMin = 3;
 /**
@@ -72,12 +69,12 @@ export const keyBytesPerRequestMax = 1024 * 1024;
  */
 export const keysPerSliceMax = 5000;
 /**
- * When many programs change the same key, `update` pauses between its attempts, up to this long, in ms. With longer
- * pauses, a program could miss its time limit while the others succeed.
+ * The longest backoff of `update` and `rename` after a conflicting write, in ms. With a longer one, a client could time
+ * out while its competitors keep succeeding.
  */
 export const conflictPauseMsMax = 100;
 /**
- * The time to live of a lock, in ms, when the program names none. The holder outlasts several elections in this time,
- * and other programs do not wait long for a holder that has died.
+ * The default time to live of a lock, in ms: long enough to survive several Raft elections, and short enough that a dead
+ * holder does not block others for long.
  */
 export const defaultLockTtlMs = 10_000;

@@ -3,8 +3,8 @@ import type { Dialer } from "../env/net.ts";
 
 export interface KVClientOptions {
   /**
-   * The time limit of a call, in ms. One call can have another limit (CallOptions). Default: the `timeout` of the
-   * configuration file. If there is none, 5000.
+   * The time limit of a call, in ms. Each call can override it. Default: the `timeout` of the configuration file. If
+   * there is none, 5000.
    */
   readonly timeoutMs?: number;
   /**
@@ -19,9 +19,6 @@ export interface KVClientOptions {
 export interface ClientEnv {
   readonly clock: Clock;
   readonly net: Dialer;
-  /**
-   * Returns a name for a new session, which is the numbered writes of one client. It must return another name each time.
-   * Default: `nanoid`.
-   */
+  /** Returns a unique string on each call. Session names and lease ids are made from it. Default: `nanoid`. */
   readonly newName?: () => string;
 }

@@ -6,7 +6,7 @@ import { type GivenRange, isRange, keyOf, rangeOf } from "./given-range.ts";
 
 /** A condition of a transaction. The functions in `compare` make it. */
 export class Comparison {
-  /** The comparison as the servers get it. */
+  /** The comparison in the form that is sent to the servers. */
   readonly asked: WireComparison;
 
   constructor(asked: WireComparison) {
@@ -26,8 +26,8 @@ export interface Comparable<Operand> {
  * Makes the conditions of a transaction, for example `compare.valueOf("a").is("1")`. With a range instead of a key, every
  * key of the range must fulfil the condition.
  *
- * For a missing key, all numbers are 0, and each condition on its value is false. A range without keys counts as one
- * missing key. So `compare.createdOf("a").is(0)` says that "a" does not exist.
+ * For a missing key, `createdOf`, `modifiedOf`, `countOf` and `leaseOf` see 0, and each condition on its value is false.
+ * A range without keys counts as one missing key. So `compare.createdOf("a").is(0)` says that "a" does not exist.
  */
 export const compare = {
   /** Compares the value byte by byte. */

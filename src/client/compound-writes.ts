@@ -27,7 +27,7 @@ export class CompoundWrites {
     this.#send = send;
   }
 
-  /** A put with options that the short command has no room for. */
+  /** Sends a put as a transaction, because the plain put command cannot carry a time to live, a lease or `whileHeld`. */
   async put(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<number> {
     const put = putOf(keyOf(key), valueBytes(value), lifetimeOf(options));
     return this.#send("put", changeOf(transactionOf([], [put])), readRevision, options);
@@ -121,7 +121,7 @@ export function transactionOf(comparisons: readonly Comparison[], ifTrue: readon
   return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse: [] };
 }
 
-/** Without `value`, the key must exist and keeps its value. */
+/** Returns a put operation. If `value` is undefined, the key must exist and keeps its value. */
 export function putOf(key: Bytes, value: Bytes | undefined, lifetime?: PutLifetime): Operation {
   return { type: "put", key, value, returnsPrevious: false, ...lifetime };
 }

@@ -2,8 +2,8 @@ import type { Clock, Timer } from "../env/clock.ts";
 import { deadlineGraceMs } from "./client-limits.ts";
 
 /**
- * One timer for the deadlines of many calls. It fires soon after the earliest deadline. When a call ends in time, the
- * timer stays as it is. So it sometimes fires when no deadline has passed.
+ * One timer shared by the deadlines of many calls. It fires shortly after the earliest deadline. It is not reset when a
+ * call finishes in time, so it may fire when no call is overdue.
  */
 export class DeadlineTimer {
   readonly #clock: Clock;
@@ -11,9 +11,7 @@ export class DeadlineTimer {
   #timer: Timer | undefined;
   #atMs = Number.POSITIVE_INFINITY;
 
-  /**
-   * `expired` must end the calls whose deadline has passed, and then call `watch` with the earliest remaining deadline.
-   */
+  /** `expired` runs when the timer fires. It must reject the overdue calls, and pass the next deadline to `watch`. */
   constructor(clock: Clock, expired: () => void) {
     this.#clock = clock;
     this.#expired = expired;

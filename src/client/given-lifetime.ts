@@ -6,8 +6,8 @@ import { shown } from "./given-options.ts";
 export type GivenLease = string | { readonly id: string };
 
 /**
- * How long a key lives. Without these options it lives until a program deletes it, also if it had a time to live or a
- * lease before. The value "keep" leaves the present one unchanged. A key with both ends with the earlier one.
+ * Options of a put that make its key expire. Without them, the put removes the key's time to live and lease. Pass "keep"
+ * to preserve either one. A key that has both is deleted as soon as either runs out.
  */
 export interface GivenLifetime {
   /** The servers delete the key after this time, in ms: from 10 ms to 10 years. */
@@ -24,7 +24,7 @@ export interface GivenLifetime {
 /** The fields of a put that say how long its key lives. */
 export type PutLifetime = Pick<PutOperation, "lease" | "expiry">;
 
-/** The latest `expires`: the end of the year 9999. JSON shows a year with four digits. */
+/** The largest allowed `expires`: the end of the year 9999, because dates in JSON output have four-digit years. */
 export const expiresMsMax = Date.UTC(10_000) - 1;
 
 export function givesLifetime({ ttlMs, expires, lease }: GivenLifetime): boolean {
@@ -54,7 +54,7 @@ function checkExpires(given: number): number {
   throw new TypeError(`Cannot use ${shown(given)} as expires: wanted whole milliseconds since 1970`);
 }
 
-/** Whether the text has 16 hexadecimal digits. 16 zeros stand for "no lease", so they are no id. */
+/** Whether `text` is a lease id: 16 hexadecimal digits, not all 0. All zeros means "no lease". */
 export function isLeaseId(text: string): boolean {
   return /^(?!0{16})[0-9a-f]{16}$/i.test(text);
 }

@@ -1,14 +1,14 @@
 import { shown } from "./given-options.ts";
 
 /**
- * Returns a revision as the servers expect it: 0 for the present state. Throws TypeError when `given` is not a whole
- * number above 0.
+ * Validates an optional revision. Undefined becomes 0, which the servers read as "the current revision". Throws TypeError
+ * for anything else that is not a positive integer.
  */
 export function checkRevision(given: number | undefined): number {
   return given === undefined ? 0 : checkWhole("revision", given, 1);
 }
 
-/** Returns a limit as the servers expect it: 0 for no limit. Throws TypeError when `given` is no number above 0. */
+/** Validates an optional `limit`. Undefined becomes 0 (no limit). Throws TypeError unless it is a positive integer. */
 export function checkLimit(given: number | undefined): number {
   return given === undefined ? 0 : checkWhole("limit", given, 1);
 }

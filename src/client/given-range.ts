@@ -3,9 +3,7 @@ import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
 import { bytesOf, type GivenBytes, keepBytes } from "./given-bytes.ts";
 import { shown } from "./given-options.ts";
 
-/**
- * The keys that fulfil all given conditions. Without any condition, these are all keys. Keys are compared byte by byte.
- */
+/** A range of keys, compared byte by byte. A key must match every field that is set, so `{}` means all keys. */
 export interface GivenRange {
   /** Only keys that begin with this text or these bytes. */
   readonly prefix?: GivenBytes;
@@ -20,7 +18,10 @@ export function keyOf(given: GivenBytes): Bytes {
   return bytesOf(keepBytes("key", given));
 }
 
-/** Returns a copy of the range. Throws TypeError when it is not an object, or when a key is neither text nor bytes. */
+/**
+ * Converts `prefix`, `start` and `end` into one pair of bounds, and copies their bytes. Throws TypeError when `given` is
+ * not an object, or when a bound is neither text nor bytes.
+ */
 export function rangeOf(given: GivenRange): KeyRange {
   if (!isRange(given))
     throw new TypeError(
@@ -36,7 +37,7 @@ export function rangeOf(given: GivenRange): KeyRange {
   };
 }
 
-/** Returns whether `given` can be a range. Otherwise it is a key, or a mistake. */
+/** Distinguishes a range argument from a key argument: true for any object that is neither bytes nor an array. */
 export function isRange(given: unknown): given is GivenRange {
   return (
     typeof given === "object" &&

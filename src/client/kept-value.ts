@@ -5,18 +5,17 @@ import type { AnswerHead } from "../rpc/reply.ts";
 import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 
 /**
- * A value that arrives from a server is a part of a larger chunk of input. Without a copy, the value would keep the
- * whole chunk in memory. A value with at most this many bytes is always copied, because the copy costs almost nothing.
- * A larger value is copied only when this saves much memory.
+ * Received values up to this size are always copied out of the receive buffer, so that they do not keep the whole buffer
+ * in memory. Larger values are copied only when that saves much memory.
  */
 const smallBytes = 4096;
 
-/** Returns a value that the program may keep. `value` is a view of `source`, a chunk of input. */
+/** Returns `value`, a view of the receive buffer `source`, or a copy if the view would keep too much memory alive. */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
 }
 
-/** Reads a byte string that the program may keep. See `smallBytes`. */
+/** Reads a byte string. Copies it as `keptValue` does, so that it does not keep a much larger receive buffer alive. */
 export function readKept(payload: ByteReader): Bytes {
   const { source } = payload;
   const length = payload.skip();
@@ -36,7 +35,7 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
   return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
 }
 
-/** Returns a record that the program may keep. Its value is a view of `source`, a chunk of input. */
+/** Returns `record` with its value copied out of the receive buffer `source`, if `keptValue` finds a copy worthwhile. */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };
 }

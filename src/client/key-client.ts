@@ -64,9 +64,8 @@ export class KeyClient {
   }
 
   /**
-   * Returns the value of a key, or undefined when the key does not exist. The result also says at which revisions the
-   * key was created and last changed. A revision is a number that each change of the database raises by 1. Rejects as
-   * `get` does.
+   * Returns a key's value with its metadata, such as the revisions at which the key was created and last changed. Returns
+   * undefined when the key does not exist. Rejects as `get` does.
    */
   getRecord(key: GivenBytes, options: ReadOptions = {}): Promise<KeyRecord | undefined> {
     if (options.revision !== undefined) return this.#getAt(key, options);
@@ -86,8 +85,8 @@ export class KeyClient {
    * all keys. Throws TypeError when an option is not valid.
    *
    * All records come from one revision: `revision` of the result. At most two pages of records are in memory, and leaving
-   * the loop early ends all work. The time limit holds for each page. A loop that goes on for a long time may reject with
-   * the code `ErrCompacted`, because the servers keep old revisions only for some time.
+   * the loop early cancels the scan. The timeout applies to each page separately. A loop that goes on for a long time may
+   * reject with the code `ErrCompacted`, because the servers keep old revisions only for some time.
    *
    * @example
    * for await (const { keyText, valueText } of client.scan({ prefix: "user/" })) console.log(keyText, valueText);
@@ -96,7 +95,7 @@ export class KeyClient {
     return this.#ranges.scan(options);
   }
 
-  /** Counts the keys of a range. The time limit holds for each part of the work. Rejects as `get` does. */
+  /** Counts the keys of a range. A large range takes several requests, each with the full timeout. Rejects as `get` does. */
   count(options: RangeOptions = {}): Promise<number> {
     return this.#ranges.count(options);
   }
@@ -187,8 +186,8 @@ export class KeyClient {
   }
 
   /**
-   * Sets the value of a key that was last changed at `revision`: see `modified` of its record. 0 stands for a key that
-   * does not exist. Resolves with false when the key was changed at another revision. Rejects as `put` does.
+   * Sets the value of a key only if its `modified` revision equals `revision`. Pass 0 to require that the key does not
+   * exist. Resolves with whether the value was set. Rejects as `put` does.
    */
   putIfRevision(
     key: GivenBytes,
@@ -200,34 +199,36 @@ export class KeyClient {
   }
 
   /**
-   * Adds to a value that is a decimal number of 64 bits, and resolves with the sum. A missing key counts as 0. Rejects as
-   * `put` does, also with the code `ErrNotNumber` or `ErrOverflow` (outcome `done`; nothing was changed).
+   * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text, and resolves with the sum. A missing key
+   * counts as 0. Rejects as `put` does, also with the code `ErrNotNumber` or `ErrOverflow` (outcome `done`; nothing was
+   * changed).
    */
   increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
     return this.#compound.increment(key, by, options);
   }
 
   /**
-   * Puts and deletes several keys at once: other programs see all changes or none. Resolves with the revision of the
-   * changes. The last change of a key counts. At most 10,000 changes are possible. Rejects as `put` does.
+   * Puts and deletes several keys atomically: other programs see all changes or none. Resolves with the revision of the
+   * changes. If a key appears more than once, its last change wins. At most 10,000 changes are possible. Rejects as `put`
+   * does.
    */
   batch(changes: Iterable<BatchChange>, options: WriteOptions = {}): Promise<number> {
     return this.#compound.batch(changes, options);
   }
 
   /**
-   * Deletes the keys of a range, and resolves with their number. Up to 10,000 keys are deleted at once. **A larger range
-   * is deleted in slices**, one after the other: other programs may see that a part is gone, and the time limit holds for
-   * each slice. When such a call fails, a part of the keys may be deleted; then the outcome is `unknown`. Repeat the call
-   * to delete the rest. Otherwise it rejects as `put` does.
+   * Deletes the keys of a range, and resolves with their number. Up to 10,000 keys are deleted atomically. **A larger
+   * range is deleted in slices**, one after the other: other programs may see that a part is gone, and the time limit
+   * holds for each slice. When such a call fails, a part of the keys may be deleted; then the outcome is `unknown`.
+   * Repeat the call to delete the rest. Otherwise it rejects as `put` does.
    */
   async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
   }
 
   /**
-   * Moves the value of the key `from` to the key `to`, at once. Resolves with false, and changes nothing, when `from` does
-   * not exist, or when `to` exists and `overwrite` is not true. The time to live and the lease move with the value.
+   * Moves the value of the key `from` to the key `to`, atomically. Resolves with false, and changes nothing, when `from`
+   * does not exist, or when `to` exists and `overwrite` is not true. The time to live and the lease move with the value.
    * Rejects as `put` does.
    */
   rename(
@@ -313,7 +314,7 @@ export class KeyClient {
   }
 }
 
-/** The answer to a delete says by its status whether the key existed. */
+/** Decodes the OK answer to a delete. OK means that the key existed: a missing key gets the status `ErrNoKey`. */
 function readTrue(): boolean {
   return true;
 }

@@ -9,8 +9,8 @@ export interface TimedOptions extends CallOptions {
 }
 
 /**
- * Lets the calls that read and then write the same key run one after the other. Otherwise each of them would make the
- * others try again. This holds for the calls of one client only.
+ * A mutex per key for one client's read-modify-write calls (`update`, `rename`). Without it, concurrent calls on the same
+ * key would conflict and force each other to retry.
  */
 export class KeyTurns {
   readonly #clock: Clock;
@@ -22,8 +22,8 @@ export class KeyTurns {
   }
 
   /**
-   * Resolves when no earlier call for this key runs. Then the caller must call `end` after its work. Rejects with a KVError
-   * when the time is up or the signal is aborted. `name` is the action, for the error.
+   * Acquires the mutex for `key`. The caller must release it with `end`. Rejects with a KVError on timeout or abort.
+   * `name` describes the call in error messages.
    */
   begin(name: string, key: Bytes, { signal, timeoutMs }: TimedOptions): Promise<void> {
     const place = nameOfKey(key);
@@ -53,7 +53,7 @@ export class KeyTurns {
     });
   }
 
-  /** Starts the next call for this key. */
+  /** Releases the mutex for `key`, and starts the next call that waits for it. */
   end(key: Bytes): void {
     const place = nameOfKey(key);
     const next = this.#waiting.get(place)!.shift();

@@ -168,14 +168,14 @@ export function makeKVClient(
  * It refuses servers of any other cluster, even when they listen at the address of a member.
  */
 export class KVClient extends KeyClient {
-  /** Grants, renews, revokes and lists leases by single requests. `lease()` makes a lease that renews itself. */
+  /** Low-level lease calls: grant, renew, revoke and list. For a lease that is renewed automatically, use `lease()`. */
   readonly leases: Leases;
   readonly #core: ClientCore;
   readonly #ownLeases: OwnLeases;
   readonly #spareKeys = new SpareKeys();
   readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
-  /** The connections of open snapshots. */
+  /** Each open `SnapshotStream` has its own connection. They are tracked here so that `close` can close them. */
   readonly #snapshotEnds = new Set<ClientEnd>();
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
@@ -218,17 +218,17 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Delivers the present keys of a range as puts, and then all later changes, without a gap or an overlap. The first update
-   * with `isComplete` ends the present keys; it comes also for an empty range. The work begins with the loop. The loop
-   * throws the errors of `scan` and `watch`.
+   * Yields the existing keys of a range as put events, and then all later changes, with none missed or repeated.
+   * `isComplete` becomes true once all existing keys are delivered, even if there are none. Nothing is requested until
+   * iteration starts. Iteration throws the errors of `scan` and `watch`.
    */
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     return follow(this, options);
   }
 
   /**
-   * Makes a lease that this client renews until the program revokes it or closes the client. `lost` of the result tells
-   * when the program cannot rely on the lease any more. Rejects as `put` does.
+   * Makes a lease that this client renews until the program revokes it or closes the client. The signal `lease.lost` is
+   * aborted when the program cannot rely on the lease any more. Rejects as `put` does.
    *
    * @example
    * await using lease = await client.lease({ ttlMs: 10_000 });
@@ -243,8 +243,9 @@ export class KVClient extends KeyClient {
    * Waits until this call holds the lock `name`. Calls get the lock one at a time, in the order in which the servers have
    * received them. A second call of the same program waits, too. The lock uses keys that begin with `name` and "/".
    *
-   * Rejects with a KVError: `Locked` after `waitMs`, `Aborted`, or as `put` does when the servers do not answer at the
-   * beginning. A call that already waits outlasts failures of the cluster. `signal` ends only the wait, not the lock.
+   * Rejects with a KVError: `Locked` after `waitMs`, `Aborted`, or as `put` does when it cannot join the lock's queue.
+   * Once it waits behind another holder, it keeps waiting through cluster outages. `signal` cancels only the wait; it
+   * does not release an acquired lock.
    *
    * @example
    * await using lock = await client.lock("report");
@@ -271,8 +272,9 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Yields what `leaderOf` returns: at once, and after each change of the leader or its value. After the first result the
-   * loop outlasts failures of the cluster. A loop that falls behind a compaction goes on with the present leader.
+   * Yields the leader of the election `name`, as `leaderOf` returns it: first the current one, then again whenever the
+   * leader or its value changes. After the first result, it retries through cluster outages. If unread changes have been
+   * compacted away, it skips to the current leader.
    */
   observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
     return new LockQueue(this, name).observe(options);
@@ -281,8 +283,8 @@ export class KVClient extends KeyClient {
   /**
    * Asks every known server for its status. The list begins with the servers that the client was made with, in their
    * order. The other members follow. A server that does not answer within a second has `reachable: false`, and `error`
-   * says why. The same holds for a member when another node answers at its address. Rejects only when the client is
-   * closed.
+   * says why. A member is also reported as unreachable when a different node answers at its address. Rejects only when
+   * the client is closed.
    */
   async status(): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");

@@ -45,12 +45,12 @@ export function hasCode(error: unknown, code: string): boolean {
   return error instanceof KVError && error.code === code;
 }
 
-/** For `catch` of a call whose failure does no harm. Every other error is a bug, so it is thrown again. */
+/** A `catch` handler for calls whose failure is harmless. Ignores a KVError, and rethrows anything else as a bug. */
 export function ignoreKVError(error: unknown): void {
   if (!(error instanceof KVError)) throw error;
 }
 
-/** Returns the error of a write that the servers have applied with a failure as its result. */
+/** Returns the KVError for a write that was committed, but whose result is an error status such as `ErrNotNumber`. */
 export function failureOf(name: string, status: Exclude<DecidedStatus, "OK">): KVError {
   if (status === "ErrResultGone") {
     const text = `The servers have applied the attempt to ${name} earlier, and do not keep its result any more`;

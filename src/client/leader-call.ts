@@ -17,10 +17,10 @@ import type { LeaderSearch, SearchFailure } from "./leader-search.ts";
  * does no harm.
  */
 export interface LeaderRequest<T> {
-  /** The action, for errors: for example "get". */
+  /** The name of the call in error messages, for example "get". */
   readonly name: string;
   readonly method: Method;
-  /** Appends the arguments, which follow the head of the request. */
+  /** Encodes the request's arguments into `body`, which already contains the request header. */
   write(body: ByteWriter): void;
   read(payload: ByteReader, head: AnswerHead): T;
   /** The time limit of one attempt, in ms. */
@@ -30,9 +30,8 @@ export interface LeaderRequest<T> {
    */
   readonly isChange?: true;
   /**
-   * Checks whether the answer of the server `end` is good enough. Returns undefined if it is. Otherwise the client asks
-   * another server: `leader`, if its address is known. Example: a follower's list of members is not good enough,
-   * because it lacks what only the leader knows.
+   * Returns undefined to accept the answer from the server `end`. Otherwise the client retries, at `leader` if that is
+   * set. `members()` uses this to prefer the leader's list of members to a follower's.
    */
   redirect?(answer: T, end: ClientEnd): { readonly leader: Address | undefined } | undefined;
 }
@@ -48,15 +47,14 @@ export interface ResultReceiver<T> {
 export interface LeaderCallContext {
   readonly clock: Clock;
   readonly search: LeaderSearch;
-  /** The calls that wait before their next attempt. */
+  /** The calls that are backing off before a retry. Closing the client wakes them, so that they fail at once. */
   readonly waiting: Set<{ wake(): void }>;
   readonly isClosed: () => boolean;
 }
 
 /**
- * One request for the leader. It is sent to the server that seems to lead, again and again, until the leader answers or
- * the time is up. The connection passes the reply directly to `resolve` of this object. This saves a promise and a
- * closure for each read.
+ * Sends one request to the presumed leader, and retries until it is answered or times out. It implements `PendingCall`
+ * itself, so that the connection needs no promise or closure to deliver the reply.
  */
 export class LeaderCall<T> implements PendingCall {
   timeoutMs = 0;
@@ -106,25 +104,25 @@ export class LeaderCall<T> implements PendingCall {
     this.#end.request(this);
   }
 
-  /** Tells the connection not to send the request any more, if it still waits to be sent. */
+  /** True after `abort`. The connection checks this, and drops the request if it is not sent yet. */
   get isWithdrawn(): boolean {
     return this.#isAborted;
   }
 
-  /** Ends the call. A reply that arrives later is ignored. */
+  /** Fails the call with the code `Aborted`. A reply that arrives later is ignored. */
   abort(): void {
     if (this.#isAborted) return;
     this.#isAborted = true;
     this.#pause?.cancel();
     this.#context.waiting.delete(this);
-    // The offset is -1 while the request waits for a connection. Such a request will not be sent any more, so it
-    // changes nothing.
+    // A change that was already sent (`offset >= 0`) may still take effect, so its outcome is unknown. An unsent request
+    // is dropped.
     if (this.#isInFlight && this.offset >= 0 && this.#request.isChange) this.#openAttempts++;
     this.#lastFailure = "the call was aborted";
     this.#receiver.failed(this.#errorOf("Aborted"));
   }
 
-  /** Ends the pause before the next attempt. */
+  /** Cancels the backoff timer and retries now. */
   wake(): void {
     this.#pause?.cancel();
     this.#context.waiting.delete(this);
@@ -148,9 +146,8 @@ export class LeaderCall<T> implements PendingCall {
       return this.#receiver.failed(error);
     }
     if (this.#request.isChange && reply.kind === "failure" && reply.mayBeProposed) this.#openAttempts++;
-    // The connection can report a failure before its method `request` returns. If the next attempt began right here, it
-    // could fail in the same way, and the calls would nest without end. So the next attempt begins later, from the
-    // event loop.
+    // Handle the failure in a later turn of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
+    // retry could recurse without end.
     if (reply.kind === "failure") return clock.soon(() => this.#failed(reply as Failure));
     if (reply.status === "OK") {
       const redirect = this.#request.redirect?.(reply.payload, end);
@@ -175,12 +172,11 @@ export class LeaderCall<T> implements PendingCall {
 
   #failed(reply: Failure): void {
     if (this.#isAborted) return;
-    // When the attempt had almost no time, even a healthy server could not reply. So the error of the call names an
-    // earlier failure, if there was one.
+    // A very short attempt can time out even on a healthy server, so prefer an earlier failure for the error message.
     const isTooShort = reply.isLate && this.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#retry(reply);
-    // The server has refused this attempt. But an earlier attempt may have made the change.
+    // Report `refused` only if no earlier attempt can have made the change. Otherwise the outcome is `unknown`.
     const isRefused = this.#openAttempts === 0;
     this.#receiver.failed(
       isRefused

@@ -17,10 +17,7 @@ export interface LeaderCallsOptions {
   readonly timeoutMs: number;
 }
 
-/**
- * Sends requests that the leader has to answer, such as reads. These requests are independent of each other, so their
- * order does not matter. The order of puts and deletes does matter, so the class WriteQueue sends them.
- */
+/** Sends requests to the leader that are safe to retry in any order, such as reads. Writes go through `WriteQueue`. */
 export class LeaderCalls {
   readonly #options: LeaderCallsOptions;
   /** Calls that pause before their next attempt. */
@@ -39,9 +36,7 @@ export class LeaderCalls {
     return this.#isClosed;
   }
 
-  /**
-   * Ends all requests that wait before their next attempt. A request that was sent ends when its connection is closed.
-   */
+  /** Fails the calls that are waiting to retry. Calls in flight fail when their connection is closed. */
   close(): void {
     this.#isClosed = true;
     for (const call of [...this.#waiting]) call.wake();

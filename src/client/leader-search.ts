@@ -9,25 +9,24 @@ import type { Failure } from "./call-reply.ts";
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * When the client knows more servers than this, it makes the pauses of its search shorter. Example: with 6 servers,
- * each pause is half as long. Otherwise the search through a long list would take too long.
+ * With more known servers than this, the backoff between attempts shrinks in proportion (6 servers: half as long), so
+ * that trying all of them does not take longer.
  */
 const fewEnds = 3;
 /**
- * When members answer but none of them leads, the search asks only members, until it has asked each of them this many
- * times. That usually takes longer than an election. If there is still no leader, the search asks all servers.
+ * While members answer but none is the leader, the client tries each member this many times, which usually outlasts an
+ * election. Then it also tries the known addresses that are not in the list of members.
  */
 const memberRoundsMax = 4;
 
 /**
- * When the client cannot reach the leader, another member passes its requests on. The client counts the answers. Each
- * time the count has grown by this number, the client tries again to connect to the leader itself.
+ * While a member forwards requests to a leader that the client cannot reach, the client retries a direct connection to
+ * the leader once per this many answers.
  */
 const detourAnswersPerDial = 64;
 /**
- * A server may refuse a request and name itself as the leader. The search then asks it again, because a new leader is
- * not ready at once. After this many such answers in a row, the search goes on to the next server, because an old
- * leader may not know yet that another server leads.
+ * The client tries another server after this many refusals in a row in which a server names itself as the leader. A few
+ * retries give a new leader time to become ready. The limit gets the client away from a deposed leader.
  */
 const selfNamedMax = 5;
 
@@ -58,18 +57,18 @@ export class LeaderSearch {
   #memberCount: number;
   #memberNames: string;
   #at: number;
-  /** Whether a member has answered since the search was last at the beginning of the list. */
+  /** Whether any member has replied, even with a refusal, during the current pass through the list of servers. */
   #hasHeardMember = false;
-  /** The list of members that each server has sent last. */
+  /** The last list of member addresses received from each server. An unchanged list is not processed again. */
   readonly #toldMembers = new WeakMap<ClientEnd, string>();
   /**
    * The server that named the current server (`current`) as the leader. When the client cannot reach the leader, it
    * sends its requests to this server, which passes them on.
    */
   #leaderNamedBy: ClientEnd | undefined;
-  /** A detour: the leader, which this client cannot reach, and the member that passes requests on to it. */
+  /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
-  /** Counts the answers during detours. See `detourAnswersPerDial`. */
+  /** The number of answers received through a forwarding member. It paces the attempts to reconnect to the leader. */
   #detourAnswers = 0;
   /** How many times in a row a server has refused a request and named itself as the leader. */
   #selfNamed = 0;
@@ -104,7 +103,7 @@ export class LeaderSearch {
     return this.#ends[this.#at]!;
   }
 
-  /** Whether the current server should pass requests on, because the client cannot reach the leader itself. */
+  /** Whether the current server should forward requests to the leader, because the client cannot reach the leader itself. */
   get isDetour(): boolean {
     return this.#detour?.via === this.current;
   }
@@ -133,12 +132,12 @@ export class LeaderSearch {
     for (const end of others) if (!kept.includes(end)) void end.close();
   }
 
-  /** Updates the list of members after `end` has answered a request. The server need not be the leader. */
+  /** Call when any server has answered. Adopts the list of members that `end` has sent, if that list has changed. */
   heard(end: ClientEnd): void {
     this.#learnFrom(end);
   }
 
-  /** Notes that `end` has answered a request that needs the leader. The search then forgets the earlier failures. */
+  /** Call when `end` has answered a request meant for the leader. If it is the current server, resets the backoff. */
   found(end: ClientEnd): void {
     this.#learnFrom(end);
     if (end !== this.current) return;
@@ -178,8 +177,7 @@ export class LeaderSearch {
         this.#at = this.#next();
         if (isDialling) this.#passUnconnected();
       }
-      // The network works again: the previous attempt got no reply, but this one got a reply or a refused connection. So
-      // ask each member once more without pauses.
+      // A reply or a refused connection after a timeout suggests that the network is back. Reset the backoff.
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
@@ -192,7 +190,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Goes back to the leader as soon as the client is connected to it. Until then, tries to connect from time to time.
+   * Called for each answer that came through a forwarding member. Switches back to `leader` if it is connected by now,
+   * and otherwise tries to reconnect from time to time.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);

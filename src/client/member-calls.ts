@@ -36,7 +36,7 @@ const listRequest: LeaderRequest<MemberList> = {
   attemptMs: attemptTimeoutMs,
 };
 
-/** The requests about the members of the cluster. */
+/** Sends the requests that list the members, change them, and transfer the leadership. */
 export class MemberCalls {
   readonly #calls: LeaderCalls;
   /** The default time limit of a request, in ms. */

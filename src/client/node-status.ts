@@ -52,14 +52,13 @@ export interface NodeStatus {
   readonly lastIndex?: number;
   readonly revision?: number;
   /**
-   * A level is a number that says which commands and formats the cluster may use. `level` is the present level in the
-   * state of this node. `supportedLevel` is the highest level that the node supports.
+   * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest that the node supports.
    */
   readonly level?: number;
   readonly supportedLevel?: number;
   /**
-   * The cluster's lease time in ms, and its wall time in ms since 1970. Lease time is a clock that runs only while a
-   * leader works. Both are missing when the node does not know them.
+   * The readings of the cluster's lease clock (ms) and wall clock (ms since 1970). Absent when the node does not know
+   * them.
    */
   readonly leaseTimeMs?: number;
   readonly wallTimeMs?: number;
@@ -123,8 +122,8 @@ export function withoutKnown(others: readonly NodeStatus[], known: readonly Node
 }
 
 /**
- * Returns an entry for each member at whose address another node answers. Example: the leader reports node 1 at a:5001,
- * but the status from a:5001 is that of node 2. Then the result has an entry for node 1.
+ * Returns an "unreachable" status for each member whose address now belongs to a different node. Example: the leader
+ * reports node 1 at a:5001, but the status from a:5001 is that of node 2. Then the result has an entry for node 1.
  */
 export function displacedOf(nodes: readonly NodeStatus[]): NodeStatus[] {
   const known = new Set(nodes.map(({ nodeId }) => nodeId));

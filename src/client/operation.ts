@@ -2,7 +2,7 @@ import type { Operation as WireOperation } from "../kv/transaction/transaction.t
 import type { OperationResult } from "../kv/transaction/transaction-result.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
-/** What `resultOf` needs besides the decoded result. */
+/** Data from a transaction's reply that is needed to build the result of each operation. */
 export interface ResultContext {
   /** The received bytes. The keys and values of the result are views of them. */
   readonly source: Bytes;
@@ -14,7 +14,7 @@ export interface ResultContext {
 
 /** A step of a transaction. The functions in `operations` make it. `Result` is the type of its result. */
 export class Operation<Result> {
-  /** The operation as the servers get it. */
+  /** The operation in the form that is sent to the servers. */
   readonly asked: WireOperation;
   readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
 

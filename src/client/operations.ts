@@ -72,9 +72,9 @@ export const operations = {
   deleteRange,
 
   /**
-   * Adds to a value that is a decimal number of 64 bits. A missing key counts as 0. The result is the sum. When the value
-   * is not a number, the whole transaction fails with the code `ErrNotNumber`; when the sum is too large, with
-   * `ErrOverflow`.
+   * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text. A missing key counts as 0. The result is
+   * the sum. When the value is not a number, the whole transaction fails with the code `ErrNotNumber`; when the sum is
+   * too large, with `ErrOverflow`.
    */
   add(key: GivenBytes, by: bigint | number = 1): Operation<bigint> {
     return new Operation({ type: "add", key: keyOf(key), by: checkI64(by) }, ({ sum }) => sum!);

@@ -8,7 +8,7 @@ import { transactionOf } from "./compound-writes.ts";
 import { KVError } from "./kv-error.ts";
 import { type RangeReads, rangeRead } from "./range-reads.ts";
 
-/** The action, for errors. */
+/** The name of the call in error messages. */
 const name = "delete the range";
 
 /**
@@ -46,7 +46,7 @@ export async function deleteRange(
   }
 }
 
-/** Returns the key at `place` in the range; undefined when the range has fewer keys. The first key has the place 0. */
+/** Returns the key with the zero-based index `place` in the range, or undefined when the range has too few keys. */
 async function keyAt(
   reads: RangeReads,
   range: KeyRange,
@@ -78,7 +78,7 @@ function isTooMuch(error: unknown): boolean {
   return error instanceof KVError && error.code === "ErrTooMuch";
 }
 
-/** Returns the error of a call that has deleted some slices and cannot delete the rest. */
+/** Wraps the error of a range deletion that failed after it had deleted `count` keys. The outcome becomes `unknown`. */
 export function incomplete(error: unknown, count: number): unknown {
   if (!(error instanceof KVError)) return error;
   const text = `${count} keys of the range were deleted, and then the call failed; repeat it to delete the rest`;

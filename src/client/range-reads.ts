@@ -31,44 +31,44 @@ export interface ReadOptions extends CallOptions {
 export interface RangeOptions extends ReadOptions, GivenRange {}
 
 export interface ScanOptions extends RangeOptions {
-  /** Begins with the last key. */
+  /** Scans in descending order of the keys. */
   readonly reverse?: boolean;
-  /** The largest number of records. Default: no limit. */
+  /** The scan returns at most this many records. Default: no limit. */
   readonly limit?: number;
   /** Reads no values. The records then have only a key. */
   readonly keysOnly?: boolean;
 }
 
 export interface VersionsOptions extends ReadOptions {
-  /** The largest number of versions. Default: no limit. */
+  /** The call returns at most this many versions. Default: no limit. */
   readonly limit?: number;
 }
 
 /** How the pages of a read are decoded. */
 export interface PagedRead<Row> {
-  /** The action, for errors: for example "scan". */
+  /** The name of the call in error messages, for example "scan". */
   readonly name: string;
   readonly decode: (payload: ByteReader, head: AnswerHead) => RowPage<Row>;
 }
 
 /**
- * Sends the requests for pages of many keys. Each page contains the request for the next one, so that all pages of one
- * read have the same revision.
+ * Runs reads whose results arrive in pages: `scan`, `count`, `versions` and `getMany`. Each page contains the request for
+ * the next one, including the revision, so all pages show the same state.
  */
 export class RangeReads {
   readonly #reads: ReadWindow;
   readonly #timeoutMs: number;
 
-  /** `timeoutMs` is the default time limit of a page. */
+  /** `timeoutMs` is the default timeout for fetching one page. */
   constructor(reads: ReadWindow, timeoutMs: number) {
     this.#reads = reads;
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Returns the page that `request` asks for. The time limit in `options` holds for this page alone. */
+  /** Fetches one page of results. `page` is the encoded request. The timeout in `options` applies to this page alone. */
   #page<Row>({ name, decode }: PagedRead<Row>, page: Bytes, options: CallOptions): Promise<RowPage<Row>> {
     return abortable(options.signal, name, (resolve, reject) => {
-      // `page` is never undefined here. Only a read of one key can find nothing.
+      // The cast is safe: only a read of a single missing key resolves with undefined.
       const found = resolve as (page: RowPage<Row> | undefined) => void;
       const timeoutMs = timeoutOf(options, this.#timeoutMs);
       const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
@@ -142,7 +142,7 @@ export class RangeReads {
     let revision = checkRevision(options.revision);
     for (const some of inRequests(keys))
       for await (const page of this.pages("get", rangeRead("records", some, revision), options)) {
-        // The first page decides the revision of all others.
+        // Send all further requests for the first page's revision, so that the results are consistent.
         revision = page.revision;
         for (const record of page.rows) found.set(nameOfKey(record.key), record);
       }
@@ -150,7 +150,7 @@ export class RangeReads {
   }
 }
 
-/** Version 0.2 does not know reads of several keys, and version 0.3 does not know reads of leases. They answer so. */
+/** The error texts with which old servers refuse a read: version 0.2 for several keys, and version 0.3 for leases. */
 const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
 
 function isFromOldServer(error: unknown): boolean {
@@ -162,7 +162,7 @@ function tooOld(name: string): KVError {
   return new KVError("refused", "ErrLevel", text);
 }
 
-/** Returns a read without a limit, from the first key to the last one. */
+/** Builds a request that reads all of `keys`, forward and without a row limit. */
 export function rangeRead(reads: RangeRead["reads"], keys: RangeRead["keys"], revision: number): RangeRead {
   return { reads, keys, revision, isReverse: false, limit: 0, bytesMax: pageBytes };
 }

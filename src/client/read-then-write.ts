@@ -16,7 +16,8 @@ import { KeyTurns, type TimedOptions } from "./key-turns.ts";
 import { KVError } from "./kv-error.ts";
 
 /**
- * Returns the next value of a key. It gets the present value as text or as bytes, and undefined when the key does not exist.
+ * The callback of `update`. It gets the key's current value (undefined if the key does not exist), and returns the new
+ * value, or undefined to delete the key.
  */
 export type NextValue<Value extends string | Bytes = string> = (
   value: Value | undefined,
@@ -26,7 +27,7 @@ export interface ReadThenWriteOptions {
   readonly clock: Clock;
   readonly send: SendChange;
   readonly getRecord: (key: Bytes, options: CallOptions) => Promise<KeyRecord | undefined>;
-  /** Returns a random name. */
+  /** Returns a random string, which seeds the jitter of the backoff after a conflict. */
   readonly newName: () => string;
   /** The default time limit of a call, in ms. */
   readonly timeoutMs: number;
@@ -45,7 +46,7 @@ type OperationsFor = (
  */
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
-  /** A number from 0 to 1, which decides the length of the next pause. */
+  /** The jitter factor of the last backoff, from 0 to 1. Undefined before the first conflict. */
   #spread: number | undefined;
   readonly #turns: KeyTurns;
 
@@ -54,7 +55,7 @@ export class ReadThenWrite {
     this.#turns = new KeyTurns(options.clock);
   }
 
-  /** `read` returns the present value in the form that `next` gets. */
+  /** Implements `KeyClient.update` and `updateBytes`. `read` converts the stored bytes into the argument of `next`. */
   async update<Value extends string | Bytes>(
     key: GivenBytes,
     read: (value: Bytes) => Value,
@@ -132,7 +133,9 @@ export class ReadThenWrite {
   async #tryOnce(
     name: string,
     key: Bytes,
-    /** Returns the options of the next request, with the rest of the time. Throws when the time is up. */
+    /**
+     * Returns the options of the next request, with the call's remaining time as its timeout. Throws when the time is up.
+     */
     withRest: () => TimedOptions,
     operationsFor: OperationsFor,
   ): Promise<Written | undefined> {
@@ -142,9 +145,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // The transaction does not return the new record of a key that has changed. The servers keep only small results.
-    // Without a kept result, a client that has lost the reply could not learn whether the transaction has changed the
-    // key.
+    // On a conflict, read the key again instead of returning it from an `else` branch. The servers keep only small
+    // results for retries, so with a large result, a lost reply would hide whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -154,12 +156,11 @@ export class ReadThenWrite {
   }
 
   /**
-   * Waits for a different time in each call, at most `mostMs`. When many programs change one key and all of them try
-   * again at once, only one can succeed in each round. The pauses spread their attempts.
+   * Backs off for a pseudo-random time of at most `mostMs`, so that clients that conflict on a key do not retry together.
    */
   #pause(name: string, mostMs: number, { signal, timeoutMs }: TimedOptions): Promise<void> {
     const { clock, newName } = this.#options;
-    // Each client begins with another number, because `newName` returns random names.
+    // Seed the jitter from a random string, so that it differs between clients.
     this.#spread ??= placeIn(newName());
     this.#spread = (this.#spread + goldenRatio) % 1;
     const waitMs = Math.min(mostMs * this.#spread, timeoutMs);
@@ -175,7 +176,7 @@ export class ReadThenWrite {
   }
 }
 
-/** Returns a value as text. Throws a KVError when it is not text: with U+FFFD in it, an update would destroy its bytes. */
+/** Decodes a value as UTF-8. Throws `NotText` for invalid bytes, because `update` would write them back as U+FFFD. */
 export function exactText(value: Bytes): string {
   const text = fromUtf8Strict(value);
   if (text !== undefined) return text;
@@ -183,10 +184,10 @@ export function exactText(value: Bytes): string {
   throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
 }
 
-/** When this number is added again and again, the digits after the point are spread evenly: 0.62, 0.24, 0.85, 0.47. */
+/** The step of the backoff jitter. Its multiples modulo 1 spread evenly between 0 and 1: 0.62, 0.24, 0.85, 0.47. */
 const goldenRatio = 0.618034;
 
-/** Returns a number from 0 to 1 that depends on each character of a text. */
+/** Hashes a string to a number from 0 to 1. */
 function placeIn(text: string): number {
   let place = 0;
   for (const character of text) place = (place * 31 + character.charCodeAt(0) * goldenRatio) % 1;

@@ -11,9 +11,9 @@ import { KVError } from "./kv-error.ts";
 import type { LeaderRequest, ResultReceiver } from "./leader-call.ts";
 import type { LeaderCalls } from "./leader-calls.ts";
 
-/** The parts that all reads share. */
+/** The fields common to a request for one key and a request for a page of keys. */
 interface AskedRead<T> {
-  /** The action, for errors: for example "get". */
+  /** The name of the call in error messages, for example "get". */
   readonly name: string;
   /** Decodes the payload of the answer when the key exists. */
   readonly decode: (payload: ByteReader, head: AnswerHead) => T;
@@ -34,7 +34,7 @@ export interface PageReadRequest<T> extends AskedRead<T> {
   readonly page: Bytes;
 }
 
-/** The part of a read that `abort` needs. */
+/** A handle for cancelling a read with `ReadWindow.abort`. */
 type AbortableRead = { readonly call: { abort(): void } | undefined; readonly isListed: boolean };
 
 /**
@@ -48,7 +48,7 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
   previous: Read<unknown> | undefined = undefined;
   next: Read<unknown> | undefined = undefined;
   isListed = false;
-  /** Undefined while the read waits because too many other reads are in flight. */
+  /** The `LeaderCall` that sends this read. Undefined while the read is queued because too many others are in flight. */
   call: { abort(): void } | undefined = undefined;
   readonly #decode: (payload: ByteReader, head: AnswerHead) => T;
   readonly #resolve: (value: T | undefined) => void;
@@ -158,7 +158,7 @@ export class ReadWindow {
     return this.#add(new KeyRead(request, this.#clock.monotonicMs(), this), request.timeoutMs);
   }
 
-  /** Does the same for a page of keys. */
+  /** Like `read`, but fetches one page of a read of many keys. */
   readPage<T>(request: PageReadRequest<T>): AbortableRead {
     return this.#add(new PageRead(request, this.#clock.monotonicMs(), this), request.timeoutMs);
   }
@@ -175,11 +175,10 @@ export class ReadWindow {
     for (const read of this.#waiting) this.#giveUp(read, "Closed", "the client was closed");
   }
 
-  /** Counts a read in flight as ended. Then starts reads that wait, until `readsInFlightMax` reads are in flight. */
+  /** Called when a read in flight has finished. Starts queued reads until `readsInFlightMax` are in flight. */
   ended(): void {
     this.#underWay--;
-    // The loop below has called this method: it has started a read that failed at once. The loop goes on with the next
-    // read.
+    // Avoid recursion: a read that the loop below starts can fail synchronously, and then calls this method again.
     if (this.#isStarting) return;
     this.#isStarting = true;
     while (this.#waiting.first !== undefined && this.#underWay < readsInFlightMax)

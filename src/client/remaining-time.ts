@@ -9,7 +9,10 @@ export interface KeyRecord extends StoredRecord {
   readonly remainingMs?: number;
 }
 
-/** Adds `remainingMs` to a new record that has a time to live. `wallMs` is the time that came with the answer. */
+/**
+ * Adds `remainingMs` to a new record that has a time to live. `wallMs` is the cluster's wall time from the server's
+ * reply.
+ */
 export function withRemainingTime<Found extends KeyRecord>(record: Found, wallMs: number | undefined): Found {
   if (record.expires === undefined || wallMs === undefined) return record;
   return Object.assign(record, { remainingMs: Math.max(0, record.expires - wallMs) });

@@ -5,7 +5,7 @@ import type { RowPage } from "./scanned-record.ts";
 /**
  * The answer to a read of many keys, or of many versions of a key. A program reads it with `for await`. The client
  * requests the next page while the program uses the present one, so at most two pages are in memory. Leaving the loop
- * early ends all work.
+ * early cancels the scan.
  *
  * All rows come from one revision, even when the leader changes meanwhile. A second loop reads the same revision again.
  */
@@ -37,14 +37,14 @@ export class Scan<Row> implements AsyncIterable<Row> {
   }
 }
 
-/** Requests a page. The signal ends the request. */
+/** Fetches one page of a scan. `signal` cancels the request. */
 type AskForPage<Row> = (request: Bytes, signal: AbortSignal) => Promise<RowPage<Row>>;
 
-/** One loop over the rows. For each row it creates only a promise and its result, because a scan has to be fast. */
+/** The iterator of a `Scan`. It is faster than an async generator: it allocates only one promise and one result per row. */
 class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   readonly #ask: AskForPage<Row>;
   readonly #signal: AbortSignal | undefined;
-  /** Ends the request for the next page. */
+  /** Cancels the pending request for the next page. */
   readonly #stop = new AbortController();
   readonly #abort = () => this.#aborted();
   #isAborted = false;
@@ -71,14 +71,14 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     return this.#nextPage();
   }
 
-  /** Ends the loop and its work. `for await` calls this when the program leaves the loop early. */
+  /** Cancels the scan. `for await` calls this when the program leaves the loop early. */
   async return(): Promise<IteratorResult<Row, undefined>> {
     this.#end();
     return { done: true, value: undefined };
   }
 
   async #nextPage(): Promise<IteratorResult<Row, undefined>> {
-    // A page may have no rows, because the servers limit the work for one page.
+    // Skip empty pages. A server limits how much it scans for one page, and may reach that limit before it finds a row.
     while (this.#at === this.#rows.length) {
       if (this.#request === undefined && !this.#isAborted) {
         this.#end();
@@ -110,8 +110,8 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   }
 
   /**
-   * Requests a page before the program needs it. Throws only if the program waits for the page already. If the request
-   * fails before that, the result is undefined, and the client requests the page again when the program needs it.
+   * Prefetches a page. On failure, throws if the program is already waiting for the page. Otherwise returns undefined,
+   * and `#turn` requests the page again when it is needed.
    */
   async #askAhead(request: Bytes): Promise<RowPage<Row> | undefined> {
     try {
@@ -122,7 +122,7 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     }
   }
 
-  /** Drops the rows that have arrived. Then the program learns at once that the scan was aborted. */
+  /** Handles the abort signal. Drops the buffered rows, so that the program does not iterate over them first. */
   #aborted(): void {
     this.#isAborted = true;
     this.#stop.abort();

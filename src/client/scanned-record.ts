@@ -5,10 +5,10 @@ import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
 import { withRemainingTime } from "./remaining-time.ts";
 
-/** A key with its value. A program may keep it as long as it likes: it keeps no other data in memory. */
+/** A key with its value. Keeping a record does not keep the rest of its page of results in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
-  /** Empty when only keys were read. Then the next three fields are 0. */
+  /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */
   readonly value: Bytes;
   /** The revision at which the key was created. */
   readonly created: number;
@@ -50,7 +50,7 @@ export class ScannedRecord {
   }
 }
 
-/** What one change has made of a key. */
+/** One version in a key's history: its state right after a put or a delete. */
 export class KeyVersion {
   /** The revision of the change. */
   readonly revision: number;

@@ -89,7 +89,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
     return this.#head.term;
   }
 
-  /** The revision of the database in this snapshot: a number that each change of the database raises by 1. */
+  /** The revision of the database in this snapshot. */
   get revision(): number {
     return this.#head.revision;
   }
@@ -118,8 +118,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
       for (let number = 1; ; number++) {
         const { rows, end } = await next;
         if (end === undefined) next = this.#read(number);
-        // The next `await` throws the error of a failed request. But a program may leave the loop before that. Without
-        // this line, the error would then be an unhandled rejection.
+        // Avoid an unhandled rejection if the prefetch fails while nobody awaits it. `await next` still throws the error.
         next.catch(() => {});
         crc = crc32(rows, crc);
         if (end !== undefined && end.crc !== crc) throw this.#damaged(crc, end.crc);
@@ -150,8 +149,7 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
       body.varint(token);
       body.varint(number);
     };
-    // A reply can be lost without any sign. So one attempt gets only a part of the time limit, and the client can try
-    // again.
+    // Give each attempt only a part of the timeout, so that there is time to retry after a lost reply.
     const tryMs = timeoutMs / snapshotTriesMin;
     return ask(this.#options, method.readSnapshot, write, decodeSnapshotPiece, tryMs);
   }

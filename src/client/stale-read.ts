@@ -10,7 +10,7 @@ import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 import { KVError } from "./kv-error.ts";
 
 export interface StaleOptions extends CallOptions {
-  /** The greatest age of the state that is read, in ms. Default: no limit, and the age may also be unknown. */
+  /** Accepts only a server whose data is at most this many ms out of date. Default: any age, even an unknown one. */
   readonly maxAgeMs?: number;
 }
 
@@ -19,8 +19,8 @@ export interface Stale<T> {
   /** Undefined when the key does not exist in the state of the server. */
   readonly value: T | undefined;
   /**
-   * The greatest possible age of the state that was read, in ms. Undefined when the server has not heard a leader since
-   * its start.
+   * The server's data was at most this many ms out of date. Undefined when the server has had no contact with a leader
+   * since it started.
    */
   readonly ageMs: number | undefined;
 }

@@ -36,7 +36,7 @@ export interface ElseResult<Else extends Operations> {
   readonly results: ResultsOf<Else>;
 }
 
-/** What `client.transaction()` gives to all later steps. */
+/** The send function and the options of `client.transaction()`, which are passed along through `if`, `then` and `else`. */
 interface Origin {
   readonly send: SendChange;
   readonly options: WriteOptions;
@@ -48,7 +48,7 @@ interface Parts extends Origin {
   readonly ifFalse: Operations;
 }
 
-/** A transaction without operations. It cannot run yet. */
+/** The empty builder that `client.transaction()` returns. Continue with `if` or `then`. */
 export class NewTransaction {
   readonly #origin: Origin;
 
@@ -71,7 +71,7 @@ export class NewTransaction {
   }
 }
 
-/** A transaction with conditions, and without operations. It cannot run yet. */
+/** The transaction builder after `if`. It cannot run until `then` adds the operations. */
 export class ConditionalTransaction {
   readonly #origin: Origin;
   readonly #comparisons: readonly Comparison[];
@@ -109,7 +109,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     this.parts = parts;
   }
 
-  /** Runs the transaction, and passes the result to the functions. `await` calls this method. */
+  /** Runs the transaction, and otherwise behaves like `Promise.then`. `await` calls this method. */
   // biome-ignore lint/suspicious/noThenProperty: `await` has to run the transaction.
   then<Next = Result, Other = never>(
     fulfilled?: ((result: Result) => Next | PromiseLike<Next>) | null,
@@ -121,8 +121,8 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
   }
 
   /**
-   * Runs the transaction. Rejects with a KVError as `put` does. `run` sends the transaction at once, and `await` a moment
-   * later. So a `put` right after the call of `run` takes effect after the transaction.
+   * Runs the transaction. Unlike `await`, `run` queues it synchronously, so a `put` on the next line is applied after it.
+   * Rejects with a KVError as `put` does.
    */
   run(options: WriteOptions = {}): Promise<Result> {
     this.#result ??= this.#run(options);
@@ -144,7 +144,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     return this.parts.options.whileHeld !== undefined;
   }
 
-  /** The transaction as the servers get it. */
+  /** The transaction in the form that is sent to the servers. */
   get asked(): WireTransaction {
     const { comparisons, ifTrue, ifFalse } = this.parts;
     return {
@@ -166,7 +166,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
   }
 }
 
-/** A transaction with conditions that can run. */
+/** The transaction builder after `if` and `then`. Await it to run it, or add `else` first. */
 export class CompleteTransaction<Then extends Operations> extends ReadyTransaction<
   ThenResult<Then> | ElseResult<readonly []>
 > {

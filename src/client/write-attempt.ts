@@ -12,7 +12,7 @@ import type { KVError } from "./kv-error.ts";
 
 /** A write, from the call until its outcome is known. */
 export interface Write extends Linked<Write> {
-  /** The action, for errors: for example "put". */
+  /** The name of the call in error messages, for example "put". */
   readonly name: string;
   readonly change: Change;
   readonly deadlineMs: number;
@@ -21,20 +21,17 @@ export interface Write extends Linked<Write> {
   /** Takes the result that `read` has returned, or false when a delete has found no key. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: KVError) => void;
-  /**
-   * The session of the write (a series of numbered writes), and the number of the write in this series. Both are set
-   * when the write is sent for the first time.
-   */
+  /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
   session: Session | undefined;
   sequence: number;
   /**
-   * How many attempts may have added the write to the leader's log, or may still add it. An attempt that still waits
-   * for a connection does not count, because it can be withdrawn.
+   * How many attempts may have added the write to the leader's log, or may still add it. An attempt that still waits for
+   * a connection is not included, because it can still be cancelled.
    */
   openAttempts: number;
   /**
-   * Whether the program was already told that the outcome is unknown. Such a write stays in the queue and is still
-   * sent, because the servers apply the client's later writes only after it.
+   * True once the write's promise was rejected with the outcome `unknown`. The write stays queued and is still retried,
+   * because the servers apply the later writes of its session only after it.
    */
   isAbandoned: boolean;
 }
@@ -43,8 +40,8 @@ export interface Write extends Linked<Write> {
 export interface Session {
   readonly name: string;
   /**
-   * The birth time: the lease time (a clock of the cluster) at which the session began. 0 when the client did not know
-   * it, and undefined before the first write is encoded.
+   * When the session began, in ms on the cluster's lease clock. 0 if the client did not know that time, and undefined
+   * until the first write is encoded.
    */
   bornMs: number | undefined;
   nextSequence: number;
@@ -69,7 +66,7 @@ export class Attempt implements PendingCall {
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
-  /** Whether the request was encoded for a connection. From then on the attempt counts in `openAttempts`. */
+  /** True once the request was encoded for sending, which increments the write's `openAttempts`. */
   wasEncoded = false;
   readonly #sender: Sender;
 
@@ -97,9 +94,8 @@ export class Attempt implements PendingCall {
   }
 
   /**
-   * Whether the write has left the queue, or has got a new number in another session, since this attempt began. If the
-   * attempt still waits for a connection, it is then not sent, because the program may have been told that nothing was
-   * changed.
+   * True if the write has left the queue or moved to another session. The connection then drops this attempt if it is not
+   * sent yet. Otherwise a cancelled write could take effect, or a moved one could be applied twice.
    */
   get isWithdrawn(): boolean {
     return !this.asked.isListed || this.asked.session !== this.session;
@@ -114,9 +110,8 @@ export class Attempt implements PendingCall {
   resolve(result: CallResult): void {
     const reply = replyOf(result, this.asked);
     if (result.ok) return this.#sender.settled(this, reply);
-    // The connection can report a failure before its method `request` returns. If the next attempt began right here, it
-    // could fail in the same way, and the calls would nest without end. So the next attempt begins later, from the
-    // event loop.
+    // Report the failure in a later turn of the event loop. `ClientEnd.request` can fail synchronously, so an immediate
+    // retry could recurse without end.
     this.#sender.clock.soon(() => this.#sender.settled(this, reply));
   }
 

@@ -18,10 +18,7 @@ import { failureOf, KVError } from "./kv-error.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
 
-/**
- * A lease time that a server has sent, and the time on the client's monotonic clock when it arrived. Both are in ms.
- * Lease time is a clock of the cluster that runs only while a leader works.
- */
+/** A reading of the cluster's lease clock (`timeMs`), and the client's monotonic time at that moment (`atMs`). */
 interface LeaseTimeReading {
   readonly timeMs: number;
   readonly atMs: number;
@@ -34,7 +31,7 @@ export interface WriteRequest extends Pick<Write, "name" | "change" | "read" | "
 export interface WriteQueueOptions {
   readonly clock: Clock;
   readonly search: LeaderSearch;
-  /** Returns a name for a new session (a series of numbered writes). */
+  /** Returns a unique name for a new session. */
   readonly newName: () => string;
 }
 
@@ -53,33 +50,26 @@ export interface WriteQueueOptions {
 export class WriteQueue {
   readonly #options: WriteQueueOptions;
   /**
-   * The writes whose outcome is not known, in the order of the calls. A session is a series of numbered writes.
-   * Invariant: the writes of one session stand together, and writes that were never sent stand last. The queue sends
-   * only writes of the first session, so that a later call never overtakes an earlier one.
+   * The pending writes, in call order. Invariant: the writes of one session are adjacent, and writes that were never sent
+   * come last. Only the first session's writes are sent, so that a later call never overtakes an earlier one.
    */
   readonly #queue = new LinkedList<Write>();
   /**
-   * The next write to send. When an attempt fails, a new round begins: the queue sends all its writes again, in order.
-   * Invariant: all writes before `#unsent` were sent in the present round. `#unsent` and the writes behind it were not.
+   * The next write to send. After a retryable failure, it moves back to the head of `#queue`, so that all writes are
+   * resent in order. Invariant: exactly the writes before it have been sent since then.
    */
   #unsent: Write | undefined;
-  /** The session (series of numbered writes) that new writes join. */
+  /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
   #round = 1;
-  /**
-   * When a session (a series of numbered writes) has ended, the leader says so, and sends the time of the cluster's
-   * clock (lease time). This is the last time that arrived in this way. The client needs it for the next session,
-   * because it must tell the servers when the session began.
-   */
+  /** The lease clock reading from the leader's last `ErrSessionEnded` reply. It gives the next session its start time. */
   #leaderTime: LeaseTimeReading | undefined;
   /**
-   * The time of the cluster's clock (lease time) that the client has used last. Usually a server sends the present time
-   * when the client connects. If the server does not know the time, the client calculates it from this older one.
+   * The lease clock reading that the last session's start time was based on. The client extrapolates from it when the
+   * server does not report a newer one.
    */
   #newestTime: LeaseTimeReading | undefined;
-  /**
-   * How many attempts have no reply yet. The count starts at 0 again when the queue begins to send all writes again.
-   */
+  /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
   #pause: Timer | undefined;
@@ -141,7 +131,7 @@ export class WriteQueue {
 
   /**
    * Sends the writes from `#unsent` on, in order. Stops when too many writes have no answer yet, or when the next write
-   * belongs to a later session (series of numbered writes).
+   * belongs to a different session than the head of the queue.
    */
   #pump(): void {
     if (this.#pause !== undefined || this.#isClosed) return;
@@ -177,10 +167,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the time at which a new session begins: the present time of the cluster's clock (lease time). The client
-   * knows this time from the leader, which sent it when an earlier session had ended, or else from the server `end`,
-   * which sent it when the client connected. If neither has sent the time, the client calculates it from the last time
-   * that it has used.
+   * Estimates the current time on the cluster's lease clock, as the start time of a new session. The sources, best first:
+   * the leader's last `ErrSessionEnded` reply, the handshake with the server `end`, the reading that was used last.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -188,16 +176,12 @@ export class WriteQueue {
     const [nowMs, helloMs] = [this.#options.clock.monotonicMs(), end.serverTimeMs];
     if (leaderTime !== undefined) this.#newestTime = leaderTime;
     else if (helloMs > 0) this.#newestTime = { timeMs: helloMs, atMs: nowMs };
-    // The client does not know the time of the cluster's clock yet. The leader refuses a session that begins at the
-    // time 0, and sends the right time with the refusal.
+    // No server has reported the lease clock yet. Send 0: the leader refuses the session and replies with the right time.
     if (this.#newestTime === undefined) return 0;
     return this.#newestTime.timeMs + Math.floor(nowMs - this.#newestTime.atMs);
   }
 
-  /**
-   * Returns the session (series of numbered writes) of a write. A write without a session joins the session for new
-   * writes, and gets the next number.
-   */
+  /** Returns the write's session. If it has none yet, assigns the current session and the next sequence number. */
   #join(write: Write): Session {
     if (write.session !== undefined) return write.session;
     const { clock, newName } = this.#options;
@@ -212,10 +196,7 @@ export class WriteQueue {
     return this.#session;
   }
 
-  /**
-   * Returns a number n. The client has the results of the writes 1 to n of this session, so the servers may forget
-   * these results.
-   */
+  /** Returns the sequence number up to which the client has all results of `session`. The servers may discard those. */
   #acknowledged(session: Session): number {
     const oldest = this.#queue.first;
     return oldest?.session === session ? oldest.sequence - 1 : 0;
@@ -236,10 +217,9 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // After this attempt, the queue has already begun to send all writes again. So the failure needs no reaction.
+    // Ignore the failure if another failure has already made the queue resend all writes since this attempt was sent.
     if (round !== this.#round) return;
-    // When an attempt had almost no time, a missing reply says nothing about the server. Then the error of the call
-    // contains the failure of an earlier attempt, if there was one.
+    // A very short attempt can time out even on a healthy server, so prefer an earlier failure for the error message.
     const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#nextRound(attempt, reply);
@@ -249,8 +229,8 @@ export class WriteQueue {
   }
 
   /**
-   * Begins a new round: the queue sends all writes again. When an answer to an earlier attempt still arrives, the write
-   * has its result, and is not sent again.
+   * After a retryable failure, picks the next server, backs off, and resends all queued writes. A late answer to an
+   * earlier attempt still completes its write.
    */
   #nextRound({ end, timeoutMs }: Attempt, failure: Failure): void {
     const { clock, search } = this.#options;
@@ -267,9 +247,8 @@ export class WriteQueue {
   }
 
   /**
-   * Handles the answer that the session of this write (its series of numbered writes) has ended. A write that was
-   * certainly never added to a log moves to a new session. Any other write is rejected, because its outcome can no
-   * longer be known.
+   * Handles the reply `ErrSessionEnded`. If the write was certainly not applied, it moves to a new session. Otherwise it
+   * is rejected with the outcome `unknown`.
    */
   #sessionEnded(write: Write, attempt: Attempt, failure: Failure): void {
     const { timeMs } = failure;
@@ -283,15 +262,14 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The servers did not open the session, because the client did not know the right time for its beginning. For
-    // example, a former leader had sent a wrong time. The refusal usually contains the right time. If not, the client
-    // connects again, because a server also sends the time when a client connects.
+    // The session's first write was refused, so its start time (`bornMs`) was wrong. The refusal usually contains the
+    // right time. If not, reconnect to get the time from the server's handshake.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
   }
 
-  /** Removes a write that a server has refused and would refuse again. */
+  /** Rejects and removes a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
   #refused(write: Write, failure: Failure): void {
     const session = write.session!;
     this.#remove(write);
@@ -312,15 +290,13 @@ export class WriteQueue {
   }
 
   /**
-   * Moves the writes of a session (a series of numbered writes), from the number `from` on, to a new session, in the
-   * same order. The caller guarantees that none of them was applied or can still be applied. Drops the writes among
-   * them that the program no longer waits for.
+   * Moves the writes of `session` with sequence numbers from `from` on to a new session, keeping their order. Drops those
+   * whose promise is already rejected. The caller guarantees that none of them was applied or can still be applied.
    */
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // The queue goes on with the first write that moves. But if an earlier write still waits to be sent, the queue goes
-    // on with that earlier write.
+    // Sending resumes at the first moved write, unless `#unsent` already points to an earlier write.
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;
@@ -341,9 +317,8 @@ export class WriteQueue {
   }
 
   /**
-   * Empties the queue when the program waits for none of its writes any more. The program was already told that the
-   * outcome of these writes is unknown, so the client need not repeat them. Later writes begin a new session (series of
-   * numbered writes).
+   * Empties the queue if all its writes were already rejected with the outcome `unknown`: no later write depends on them,
+   * so they need no retry. The next write opens a new session.
    */
   #dropAbandoned(): void {
     for (const write of this.#queue) if (!write.isAbandoned) return;
@@ -352,7 +327,7 @@ export class WriteQueue {
     this.#session = undefined;
   }
 
-  /** Ends the writes whose deadline has passed. */
+  /** Rejects the writes whose deadline has passed, and sets the timer for the next deadline. */
   #expired(): void {
     this.#expire(this.#options.clock.monotonicMs());
     let earliestMs = Number.POSITIVE_INFINITY;
@@ -403,10 +378,7 @@ function startAnew(write: Write): void {
   write.openAttempts = 0;
 }
 
-/**
- * Whether the servers may have applied the write, or may still do so. The servers never open a session (a series of
- * numbered writes) that begins at the time 0, so they never apply its writes.
- */
+/** Whether the servers may have applied the write, or may still do so. They always refuse a session whose `bornMs` is 0. */
 function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
 }
@@ -415,7 +387,7 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
 function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  // The transaction was applied earlier, and the results of its operations were too large to be kept.
+  // An earlier attempt succeeded, but its results were too large to keep. This caller needs only the revision.
   else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
     resolve(reply.revision);
   else reject(failureOf(name, reply.status));

@@ -2,8 +2,8 @@ import type { Clock, Timer } from "../../env/clock.ts";
 import { KVError } from "../kv-error.ts";
 
 /**
- * The client trusts a lease for this part of its time to live. The rest covers a clock that is slower than the leader's,
- * and gives the program time to stop before the servers end the lease.
+ * The client considers a lease lost after this fraction of its time to live has passed without a renewal. The margin
+ * allows for a client clock that runs slow, and lets the program stop before the servers expire the lease.
  */
 export const trustedShare = 0.9;
 
@@ -12,13 +12,13 @@ export class LeaseState {
   readonly id: string;
   readonly ttlMs: number;
   /**
-   * When the client sent the last grant or renewal that the servers have confirmed, on its monotonic clock. The servers
-   * began to count later than this. The arrival of their answer proves nothing, because an answer can be delayed.
+   * When the last confirmed grant or renewal was sent, on the client's monotonic clock. Measuring the time to live from
+   * here is safe, because the servers start it later, when they process the request.
    */
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
-  /** Runs once, when the servers confirm that the lease has ended after the program gave it up. */
+  /** Called once, when the servers have confirmed `Lease.revoke`. */
   onRevoked: (() => void) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
@@ -32,7 +32,10 @@ export class LeaseState {
     this.#awaitEnd();
   }
 
-  /** Looks at the clock first: after a pause of the process, the program may run before the timer does. */
+  /**
+   * A signal that is aborted when the lease is lost. The getter checks for expiry itself, because after the process was
+   * suspended, the caller may run before the expiry timer fires.
+   */
   get lost(): AbortSignal {
     const { signal } = this.#lost;
     if (!signal.aborted && this.#leftMs() <= 0)
@@ -43,7 +46,7 @@ export class LeaseState {
     return signal;
   }
 
-  /** Aborts `lost`. Only the first call has an effect. */
+  /** Marks the lease as no longer held, by aborting the signal `lost`. Only the first call has an effect. */
   end(code: "LeaseLost" | "Released" | "Closed", why: string): void {
     this.#timer?.cancel();
     this.#lost.abort(new KVError("refused", code, `The lease ${this.id} is not held any more: ${why}`));
@@ -53,7 +56,7 @@ export class LeaseState {
     return this.sentMs + this.ttlMs * trustedShare - this.#clock.monotonicMs();
   }
 
-  /** A renewal does not touch the timer. When the timer fires, it is started again for the remaining time. */
+  /** Starts the expiry timer. If the lease has been renewed when it fires, the timer restarts for the remaining time. */
   #awaitEnd(): void {
     this.#timer = this.#clock.after(Math.max(1, this.#leftMs()), () => {
       if (!this.lost.aborted) this.#awaitEnd();

@@ -8,7 +8,7 @@ import type { Leases } from "./leases.ts";
  * cannot reach the cluster, the servers delete these keys after the time to live. `await using` revokes the lease.
  */
 export class Lease {
-  /** 16 hexadecimal digits. */
+  /** The id of the lease: 16 hexadecimal digits. */
   readonly id: string;
   readonly ttlMs: number;
   readonly #state: LeaseState;
@@ -22,8 +22,8 @@ export class Lease {
   }
 
   /**
-   * Is aborted when the program cannot rely on the lease any more. The client does not renew the lease after that. The
-   * reason is a KVError with one of these codes:
+   * A signal that is aborted when the program cannot rely on the lease any more. The client does not renew the lease
+   * after that. The reason is a KVError with one of these codes:
    *
    * - `LeaseLost`: no renewal was confirmed for nine tenths of the time to live, so the servers may soon end the lease.
    *   Or a renewal has found that somebody has revoked the lease.
@@ -35,8 +35,8 @@ export class Lease {
   }
 
   /**
-   * Ends the lease, and deletes its keys at one revision. A lease that has ended already is no error. Rejects with a
-   * KVError when the servers do not answer; then the lease ends after its time to live.
+   * Ends the lease, and deletes its keys atomically. Also succeeds if the lease has already ended. Rejects with a KVError
+   * when the servers do not answer; then the lease ends after its time to live.
    */
   async revoke(options: CallOptions = {}): Promise<void> {
     this.#state.end("Released", "the program has given it up");

@@ -21,7 +21,10 @@ export interface GrantOptions extends LeaseOptions {
   readonly id?: string | undefined;
 }
 
-/** Single requests about the leases of all programs. Each call rejects with a KVError when the servers do not answer. */
+/**
+ * Low-level calls for any lease in the cluster, without automatic renewal. Each call rejects with a KVError when the
+ * servers do not answer.
+ */
 export class Leases {
   readonly #core: ClientCore;
   readonly #ranges: RangeReads;
@@ -43,13 +46,13 @@ export class Leases {
     return lease;
   }
 
-  /** Gives a lease its whole time to live again, and returns that time in ms. Returns undefined for a missing lease. */
+  /** Restarts a lease's time to live, and returns it in ms. Returns undefined when the lease does not exist. */
   async renew(lease: GivenLease, options: CallOptions = {}): Promise<number | undefined> {
     const [ttlMs] = (await renew(this.#core, [leaseIdOf(lease)], options)).ttlsMs;
     return ttlMs === 0 ? undefined : ttlMs;
   }
 
-  /** Ends a lease, and deletes its keys at one revision. Resolves with false when the lease does not exist. */
+  /** Ends a lease, and deletes its keys atomically. Resolves with false when the lease does not exist. */
   async revoke(lease: GivenLease, options: CallOptions = {}): Promise<boolean> {
     const change = changeOf(transactionOf([], [{ type: "revoke", lease: leaseIdOf(lease) }]), true);
     try {
@@ -92,7 +95,7 @@ function readLeases(payload: ByteReader) {
   return { revision: 0, rows: leases, count: leases.length, next: next && copyBytes(next) };
 }
 
-/** Returns a random id: the FNV-1a hash of a new name. So a simulation that chooses the names also chooses the ids. */
+/** Returns a random lease id: the FNV-1a hash of `newName()`. The simulator replaces `newName` to get repeatable ids. */
 export function newLeaseId({ newName }: ClientCore): string {
   let hash = 0xcbf29ce484222325n;
   for (const character of newName())

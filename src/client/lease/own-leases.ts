@@ -7,11 +7,17 @@ import { LeaseState } from "./lease-state.ts";
 import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
-/** A grant that takes more than this part of the time to live leaves too little time for the first renewal. */
+/**
+ * If granting a lease takes more than this fraction of its time to live, too little time is left to renew it. The client
+ * then revokes the lease and requests a new one.
+ */
 const grantShareMax = 0.7;
-/** One grant can be slow because of an election. When this many are slow, the time to live is too short. */
+/**
+ * The client gives up after this many grants in a row were answered too late to renew the lease. One slow grant may be
+ * due to an election; several mean that the time to live is too short.
+ */
 const slowGrantsMax = 3;
-/** A call that has failed waits at most this long, in ms, for the revocation of its lease. */
+/** How long a failed `lease()` or `lock()` waits for its unused lease to be revoked before it rejects, in ms. */
 const abandonMsMax = 500;
 
 export interface OwnLease {
@@ -19,7 +25,7 @@ export interface OwnLease {
   readonly state: LeaseState;
 }
 
-/** Makes the leases that this client renews. */
+/** Grants leases and keeps them renewed, for `client.lease()` and for locks. */
 export class OwnLeases {
   readonly #core: ClientCore;
   readonly #leases: Leases;
@@ -62,8 +68,8 @@ export class OwnLeases {
   }
 
   /**
-   * Waits a moment for the revocation of a lease that the program has not received, because a program often closes
-   * its client right after a failed call. If the revocation fails, the lease ends after its time to live.
+   * Waits up to `abandonMsMax` for an unused lease to be revoked. Without the wait, a program that closes its client
+   * right after a failed call would cancel the revocation. Errors are ignored, because the lease expires anyway.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

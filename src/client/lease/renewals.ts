@@ -19,7 +19,7 @@ interface Group {
 /** Renews the leases of one client until they are lost. One request renews up to `renewalsMax` leases. */
 export class Renewals {
   readonly #core: ClientCore;
-  /** The groups by their periods. No group is empty. */
+  /** The leases, grouped by their renewal interval in ms. No group is empty. */
   readonly #groups = new Map<number, Group>();
 
   constructor(core: ClientCore) {
@@ -39,7 +39,8 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // After a slow grant the renewal is due at once. It still waits a little, so that many such leases share it.
+    // If the grant was slow, the first renewal may be overdue. Still wait an eighth of the interval, so that many such
+    // leases can be renewed in one request.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }
@@ -82,7 +83,8 @@ export class Renewals {
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
-      // The next period brings another attempt. Each lease notices by itself when its time is up.
+      // A failed renewal is retried at the next interval. If none succeeds, the timer in `LeaseState` marks the lease as
+      // lost.
       if (!(error instanceof KVError)) throw error;
     } finally {
       for (const lease of leases) lease.isRenewing = false;
@@ -120,8 +122,8 @@ export async function renew(
 }
 
 /**
- * Returns the time between two renewals: a third of the time to live, rounded down by at most a fifth. So leases with
- * many different times to live form few groups.
+ * Returns the renewal interval: a third of the time to live, rounded down by at most 20%. The rounding gives similar
+ * leases the same interval, so that they are renewed in one request.
  */
 function periodOf(ttlMs: number): number {
   const stepMs = 2 ** (Math.floor(Math.log2(ttlMs / 3)) - 2);

@@ -18,16 +18,19 @@ export interface LockOptions extends CallOptions {
   /** When the holder dies or cannot reach the cluster, the lock is free after this time, in ms. Default: 10,000. */
   readonly ttlMs?: number | undefined;
   /**
-   * How long the call waits for other holders, in ms. With 0 it takes only a free lock. Default: `timeoutMs` if this
-   * call names one, and otherwise without end.
+   * How long the call waits for other holders, in ms. With 0 it takes only a free lock. Default: `timeoutMs` if it is
+   * passed to this call, otherwise no limit.
    */
   readonly waitMs?: number | undefined;
 }
 
-/** A holder begins to watch its own key after this time, in ms. So a lock that is held briefly needs no watch. */
+/**
+ * After holding a lock for this many ms, the client starts to watch the lock's key, to notice if somebody deletes it. The
+ * delay saves the watch for locks that are held briefly.
+ */
 const unwatchedMs = 100;
 
-/** The key of this client in the queue. */
+/** This call's entry in the lock's queue: its key, its lease, and the revision that created the key (`fence`). */
 interface Place extends OwnLease {
   readonly key: Bytes;
   readonly fence: number;
@@ -42,9 +45,9 @@ export class Acquisition {
   readonly #options: LockOptions;
   readonly #waitMs: number;
   readonly #deadlineMs: number;
-  /** The action, for errors. */
+  /** The name of the call in error messages. */
   readonly #name: string;
-  /** Whether the call has seen another holder. From then on it outlasts failures of the cluster, up to `waitMs`. */
+  /** True once the call has found another key ahead of its own. It then retries after temporary errors, up to `waitMs`. */
   #isWaiting = false;
 
   constructor(
@@ -81,7 +84,7 @@ export class Acquisition {
     let lock: Lock | undefined;
     try {
       const revision = place.isAlone ? place.fence : await this.#awaitTurn(place);
-      // The answer may be old, for example after a pause of this process. It still holds if the lease still lives.
+      // The process may have been suspended since it learned that it holds the lock. Check that the lease is still valid.
       if (revision !== undefined && !place.lease.lost.aborted) lock = this.#hold(place, revision);
       return lock;
     } finally {
@@ -90,8 +93,8 @@ export class Acquisition {
   }
 
   /**
-   * Grants the lease and puts the key in one transaction. Its result does not contain the queue, because the servers keep
-   * only small results for a repeated request.
+   * Joins the lock's queue: one transaction grants a lease and puts this call's key. It reports only whether the queue
+   * was empty (`isAlone`), not its keys, because the servers keep only small results for retries.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -104,7 +107,8 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // When the servers have dropped the result, only the revision arrives. Then the call reads the queue.
+      // If a retry finds that the servers have discarded the result, `read` is not called. `isAlone` then stays false,
+      // which is safe: the caller reads the queue to find out.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -119,8 +123,8 @@ export class Acquisition {
   }
 
   /**
-   * Returns a revision at which the key was the first one of the queue, or undefined when the place is lost. The client
-   * watches only the key before its own, so a release wakes one client.
+   * Waits until this call's key is first in the lock's queue, and returns a revision at which it was. Returns undefined
+   * if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one waiter.
    */
   async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
     while (!lease.lost.aborted) {
@@ -130,7 +134,8 @@ export class Acquisition {
       const at = records.findIndex(({ created }) => created === fence);
       if (at <= 0) return at === 0 ? revision : undefined;
       this.#isWaiting = true;
-      // The program before this one may give up while an earlier one holds the lock. So the loop reads the queue again.
+      // Wait until the preceding key is deleted, then read the queue again: that key may belong to a waiter that gave up,
+      // not to the holder.
       await this.#step(lease.lost, ({ signal }) =>
         this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
       );
@@ -139,8 +144,8 @@ export class Acquisition {
   }
 
   /**
-   * Runs one request. It ends early when the program aborts the call, when `lost` is aborted, or when `waitMs` has
-   * passed. Returns undefined after a failure that the call outlasts.
+   * Runs `request`, and cancels it when the caller aborts, the lease is lost, or `waitMs` has passed. Returns undefined
+   * in the last two cases, and after a temporary error while waiting for the lock. Throws otherwise.
    */
   async #step<T>(
     lost: AbortSignal | undefined,
@@ -187,7 +192,7 @@ export class Acquisition {
         state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
       } catch (error) {
         if (!(error instanceof KVError)) throw error;
-        // When the servers refuse the watch, the lock is still held. The renewals notice the end of its lease.
+        // Stop watching after a permanent error, but keep the lock. Renewals still detect the loss of its lease.
         if (!isTemporary(error)) return;
       }
     }

@@ -37,8 +37,8 @@ export class LockQueue {
   }
 
   /**
-   * Whether a key with the prefix belongs to this queue. The keys of the lock "a/b" do not belong to the lock "a". Only
-   * the key counts, not its lease: `whileHeld` also accepts a holder whose key somebody has overwritten.
+   * Whether `key`, which begins with `prefix`, belongs to this lock rather than to a nested one, such as "a/b" under "a".
+   * Like `whileHeld`, it does not check that the key still has its lease.
    */
   has(key: Bytes): boolean {
     return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
@@ -64,8 +64,8 @@ export class LockQueue {
   }
 
   /**
-   * Yields the first key of the queue, or undefined for an empty queue: at once, and then after each change of it. When
-   * the servers have compacted the changes that it needs, it goes on with the present state.
+   * Yields the lock holder's record, or undefined if there is no holder: first the current one, then after each change.
+   * If unread changes have been compacted away, it skips to the current holder.
    */
   async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     let told: { readonly first: ScannedRecord | undefined } | undefined;
@@ -87,7 +87,7 @@ export class LockQueue {
     }
   }
 
-  /** Yields the first key now, and after each revision that changes a key with the prefix. */
+  /** Yields the lock holder's record now, and again after each change under `prefix`, even if the holder is the same. */
   async *#firstKeys(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     const { records, revision } = await this.read(options);
     yield records[0];
@@ -107,7 +107,7 @@ export class LockQueue {
   }
 }
 
-/** Whether a step of a long wait may succeed when the client reads the queue again. */
+/** Whether a call that waits for a lock, or observes it, should retry after this error. */
 export function isTemporary(error: unknown): boolean {
   return hasCode(error, "Deadline") || hasCode(error, "ErrCompacted") || hasCode(error, "ErrSessionEnded");
 }

@@ -7,7 +7,7 @@ import type { Lease } from "../lease/lease.ts";
 /**
  * A lock that this program has acquired. `await using` releases it.
  *
- * A process can stand still at any moment, and lose the lock before it can notice. So protect each write: with
+ * A process can be suspended at any moment, and lose the lock before it can notice. So protect each write: with
  * `{whileHeld: lock}` in kvraft, and with `fence` in other systems.
  */
 export class Lock implements HeldLock {
@@ -28,15 +28,16 @@ export class Lock implements HeldLock {
   }
 
   /**
-   * Is aborted when the lock is released or lost, also when somebody deletes its key. `Lease.lost` lists the reasons.
+   * A signal that is aborted when the lock is released or lost, also when somebody deletes its key. `Lease.lost` lists
+   * the reasons.
    */
   get signal(): AbortSignal {
     return this.lease.lost;
   }
 
   /**
-   * Passes the lock to the next program that waits. A lock that was lost or released is no error. Rejects with a KVError
-   * when the servers do not answer; then the lock ends after its time to live.
+   * Releases the lock, so that the next waiter gets it. Also succeeds if the lock was already lost or released. Rejects
+   * with a KVError when the servers do not answer; then the lock ends after its time to live.
    */
   release(options: CallOptions = {}): Promise<void> {
     return this.lease.revoke(options);
@@ -57,7 +58,10 @@ export class Leadership extends Lock {
     this.#client = client;
   }
 
-  /** Changes the value without a new election. Rejects as `put` does, with `LockLost` if this leadership has ended. */
+  /**
+   * Changes the value that observers see, without a new election. Rejects as `put` does, with `LockLost` if this
+   * leadership has ended.
+   */
   async proclaim(value: GivenBytes, options: CallOptions = {}): Promise<void> {
     await this.#client.put(this.key, value, { ...options, lease: this.lease, whileHeld: this });
   }

@@ -1,17 +1,20 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/** A client uses this many new keys for a lock before it uses one again. So most keys end with the id of their lease. */
+/**
+ * A client starts to reuse keys for a lock after it has taken that lock this many times. Until then, each key ends with
+ * the id of its own lease.
+ */
 const newKeysMax = 8;
-/** A client remembers this many locks, those that it has used last, and this many keys of each. That bounds its memory. */
+/** Memory limits: spare keys are kept for the `locksMax` most recently used locks, at most `keysPerLockMax` for each. */
 const locksMax = 1024;
 const keysPerLockMax = 64;
 
 /**
- * The deleted keys of a client that takes the same lock often. Each read of a queue passes all its deleted keys, and the
- * servers keep those for an hour. With a new key each time, a busy lock would become slower and slower.
+ * A pool of released lock keys that this client can reuse. Reading a lock's queue has to skip its deleted keys, which the
+ * servers keep for an hour. With a new key for each acquisition, a busy lock would get slower and slower.
  *
- * A key that is used again has a new lease and a new fencing token. So nothing of its earlier use is valid again.
+ * Reuse is safe, because the key gets a new lease and a new fencing token each time.
  */
 export class SpareKeys {
   readonly #locks = new Map<string, { uses: number; readonly keys: Bytes[] }>();
@@ -20,7 +23,7 @@ export class SpareKeys {
     return this.#locks.get(nameOfKey(name))?.keys.pop();
   }
 
-  /** Call this only once for each use of a key, after the servers have confirmed the end of its lease. */
+  /** Offers `key` for reuse. Call it once per acquisition, after the servers have confirmed that its lease has ended. */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];
     const lock = locks.get(text) ?? { uses: 0, keys: [] };

@@ -12,21 +12,21 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * These operations always fail, with a status that no write of keys has: ErrLeaseExists. A lost lock must be a status,
- * because the servers may have dropped everything else of the result when the client repeats the write.
+ * The `else` branch of a `whileHeld` write: granting the same lease twice fails with `ErrLeaseExists`, which the client
+ * reports as `LockLost`. A false `isTrue` is not enough, because a retried write may get back only its status.
  */
 const failure = [grant, grant];
 
 /**
- * Returns a function that sends transactions like `send`, and obeys the option `whileHeld`. The servers decide whether
- * the lock is held, in the same step as the write. So the clock of this process and its pauses do not matter.
+ * Wraps `send` to support the option `whileHeld`. The servers check the lock atomically with the write, so the check is
+ * safe even if this process is suspended or its clock is wrong.
  */
 export function withLockCondition(send: SendChange): SendChange {
   const sendWhileHeld: SendChange = async (name, change, read, options) => {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      // `isTrue` and the status of the inner transaction stand before its result.
+      // Skip two bytes to reach the wrapped transaction's result: the wrapper's `isTrue`, and the operation's status.
       payload.pass(2);
       return read(payload, head);
     };
@@ -42,7 +42,10 @@ export function withLockCondition(send: SendChange): SendChange {
     (options.whileHeld === undefined ? send : sendWhileHeld)(name, change, read, options);
 }
 
-/** The first key of a queue stays the first one until it is deleted. So a holder whose key exists still has the lock. */
+/**
+ * Wraps `transaction` so that it runs only while `lock` is held. A holder keeps the lock until its key is deleted, so it
+ * is enough to check that the key's `created` revision still equals `lock.fence`.
+ */
 function ifHeld(lock: HeldLock, transaction: Transaction): Transaction {
   if (!Number.isSafeInteger(lock?.fence) || lock.fence < 1)
     throw new TypeError(

@@ -36,15 +36,15 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   /** The watches that no server has accepted yet, with their deadlines. */
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
-  /** The watches of this turn of the event loop that need the present revision, by their time limits. */
+  /** New watches without `from`, grouped by timeout. Each group shares one request for the current revision. */
   readonly #unplaced = new Map<number, OpenWatch[]>();
-  /** The watches whose `onDelay` was last called with a reason. */
+  /** The watches that have lost their server. Their `onDelay` callback is called again when a healthy server is found. */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
   #server = "";
-  /** The timer for the next connection. */
+  /** The timer that reconnects after a failure. */
   #pause: Timer | undefined;
-  /** The servers that have failed in this round, and whether each belongs to another cluster. */
+  /** The addresses that have failed in the current pass over all servers. True means "belongs to another cluster". */
   readonly #failed = new Map<string, boolean>();
   #lastFailure: string | undefined;
 
@@ -53,7 +53,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#deadlines = new DeadlineTimer(core.env.clock, () => this.#expire());
   }
 
-  /** Throws TypeError when an option is not valid. */
+  /** Creates and starts a watch. Throws TypeError when an option is not valid. */
   watch(options: WatchOptions): Watch {
     const selection = selectionOf(options);
     const from = checkRevision(options.from);
@@ -79,7 +79,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     await closed;
   }
 
-  // ---- calls of the watches ----
+  // ---- called by OpenWatch ----
 
   order(order: WatchOrder): void {
     this.#connection?.order(order);
@@ -91,7 +91,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#delayed.delete(watch);
   }
 
-  // ---- calls of the connection ----
+  // ---- called by WatchConnection ----
 
   hasWatches(): boolean {
     return this.#watches.size > 0;
@@ -137,15 +137,18 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
   }
 
-  /** Calls the program later, because it may throw or close the client. */
+  /** Calls the watch's `onDelay` callback asynchronously, because the callback may throw or close the client. */
   #tellDelay(watch: OpenWatch, reason: string | undefined): void {
     const { onDelay } = watch.options;
     if (onDelay !== undefined) this.#core.env.clock.soon(() => watch.isEnded || onDelay(reason));
   }
 
-  // ---- the start ----
+  // ---- starting a watch ----
 
-  /** The watches of one turn of the event loop share one question to the leader. */
+  /**
+   * Asks the leader for the current revision, and starts the watch after it. Watches that are created in the same turn of
+   * the event loop with the same timeout share one request.
+   */
   #startAtPresent(watch: OpenWatch, timeoutMs: number): void {
     const watches = this.#unplaced.get(timeoutMs) ?? [];
     if (watches.push(watch) > 1) return;
@@ -191,7 +194,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     for (const watch of this.#watches.values()) watch.reopen();
   }
 
-  /** Returns a server that has not failed in this round. The leader comes first, because it has the events first. */
+  /** Returns the next server to try: one that is not in `#failed`. Prefers the leader, which gets new events first. */
   #untried(): Address | undefined {
     const { current, ends } = this.#core.search;
     return [current, ...ends].find(({ address }) => !this.#failed.has(formatAddress(address)))?.address;

@@ -6,9 +6,12 @@ import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch-options.ts";
 
 export interface FollowUpdate extends WatchUpdate {
-  /** True when the events are keys that existed at the start. Each is a put, with the revision of its last change. */
+  /** True when the events come from the initial scan: one put per existing key, with the revision of its last change. */
   readonly isInitial: boolean;
-  /** False while more of the initial keys follow. If true, all updates so far add up to the state at `revision`. */
+  /**
+   * False until the last update of the initial scan. When true, applying all updates so far gives the state at
+   * `revision`.
+   */
   readonly isComplete: boolean;
 }
 
@@ -17,7 +20,7 @@ interface Reader {
   watch(options: WatchOptions): Watch;
 }
 
-/** An update with initial keys ends at this many keys or bytes, so that a large range is never in memory at once. */
+/** `follow` splits its initial scan into updates of about this many keys or bytes at most, to limit memory use. */
 const initialKeysMax = 1000;
 const initialBytes = 1024 * 1024;
 

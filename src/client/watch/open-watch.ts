@@ -4,7 +4,7 @@ import { KVError } from "../kv-error.ts";
 import type { WatchEvent, WatchUpdate } from "./watch-event.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
-/** The changes of some keys. A program reads them with one `for await` loop. Leaving the loop ends the watch. */
+/** A stream of changes to the watched keys. Read it with one `for await` loop. Leaving the loop closes the watch. */
 export interface Watch extends AsyncIterable<WatchUpdate> {
   /**
    * Resolves when a server has accepted the watch. The watch delivers all changes after the resolved revision. Rejects when
@@ -12,8 +12,8 @@ export interface Watch extends AsyncIterable<WatchUpdate> {
    */
   readonly started: Promise<number>;
   /**
-   * Makes the loop get an update without events. The loop has got all events up to the revision of that update. Requests
-   * that follow each other closely may share one update.
+   * Requests a progress report: an update without events, which confirms that all events up to its `revision` have been
+   * delivered. Requests in quick succession may share one report.
    */
   requestProgress(): void;
   /** Ends the watch. Its loop ends without an error, and gets no more updates. */
@@ -22,7 +22,10 @@ export interface Watch extends AsyncIterable<WatchUpdate> {
 }
 
 export interface WatchOwner {
-  /** Sends an order. Drops it when there is no connection, because each new connection opens the watches again. */
+  /**
+   * Sends a watch command (open, resume, progress or close) to the server. Drops it when there is no connection, because
+   * the next connection reopens all watches.
+   */
   order(order: WatchOrder): void;
   ended(watch: OpenWatch): void;
 }
@@ -30,8 +33,8 @@ export interface WatchOwner {
 type Next = IteratorResult<WatchUpdate, undefined>;
 
 /**
- * One watch in the client: its position, and the updates that the program has not read. These are at most one page, or one
- * revision, because the client asks for the next page only when the program has taken all updates.
+ * The client's state of one watch: the revision it has reached, and a buffer of unread updates. The next page of events
+ * is requested only when the buffer is empty, so it holds at most one page or one large revision.
  */
 export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly id: number;
@@ -39,15 +42,20 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly #owner: WatchOwner;
   readonly #selection: Selection;
   readonly #started = newPromise<number>();
-  /** The first revision that the program wants; 0 until the leader has told the present revision. */
+  /**
+   * The first revision to deliver. Without the option `from`, it is 0 until the leader has reported the current revision.
+   */
   from = 0;
   /** All events up to this revision have arrived. */
   #upTo = 0;
-  /** The first events of a revision whose rest has not arrived. */
+  /** Buffers the events of one revision until all have arrived. A revision can span several pages. */
   #part: WatchEvent[] = [];
   #updates: WatchUpdate[] = [];
   #at = 0;
-  /** Whether the watch is open on the present connection, and whether its server waits for the order `resume`. */
+  /**
+   * The state of the watch on the current connection. The server pauses after each page of events, until it gets
+   * `resume`.
+   */
   #state: "unopened" | "open" | "paused" = "unopened";
   #isProgressAsked = false;
   /** The calls of `next` that wait for an update. */
@@ -60,7 +68,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.id = id;
     this.#selection = selection;
     this.options = options;
-    // The loop gets the same error.
+    // Avoid an unhandled rejection if nobody awaits `started`. Iterating the watch reports the failure, too.
     this.started.catch(() => {});
     if (options.signal?.aborted) this.#abort();
     else options.signal?.addEventListener("abort", this.#abort);
@@ -104,7 +112,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     return { done: true, value: undefined };
   }
 
-  // ---- calls of the owner ----
+  // ---- called by ClientWatches ----
 
   /** Opens the watch on a new connection, at the first revision that has not arrived completely. */
   reopen(): void {
@@ -120,7 +128,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
       this.#part.push(event);
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
-    // A server that is behind the last one may tell an older revision.
+    // After a reconnect to a lagging server, `upTo` may be lower than before. Never report progress backwards.
     const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
     if (events.length > 0) this.#state = "paused";
@@ -134,7 +142,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.#deliver();
   }
 
-  /** Ends the watch. The loop gets the updates that have arrived, and then the error if there is one. */
+  /** Ends the watch. Its iterator still yields the buffered updates, and then throws `error` unless that is undefined. */
   finish(error: unknown): void {
     if (this.#end !== undefined) return;
     this.#end = { error };
@@ -147,7 +155,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     for (const reader of this.#readers.splice(0)) reader(this.next());
   }
 
-  /** Does the same as `finish`, but drops the updates that have arrived. */
+  /** Ends the watch like `finish`, but discards the buffered updates. */
   stop(error: unknown): void {
     this.#updates = [];
     this.#at = 0;
@@ -159,7 +167,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.#part = [];
   }
 
-  /** The new report replaces an unread one. So reports do not pile up while the program does not read. */
+  /** Buffers a progress report (an update without events). It replaces an unread one before it, so they do not pile up. */
   #addProgress(): void {
     if (this.#updates.at(-1)?.events.length === 0) this.#updates.pop();
     this.#updates.push({ revision: this.#upTo, events: [] });

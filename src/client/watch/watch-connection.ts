@@ -16,20 +16,20 @@ import { type Failure, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type WatchEvent } from "./watch-event.ts";
 
-/** While the client has watches, it asks its server this often (ms) for the age of the server's state. */
+/** The interval of the health check, in ms. Each check asks the server of the watches how out of date its data is. */
 const checkEveryMs = 500;
 /**
- * The client leaves a server after this many checks in a row have found a problem. Checks are counted instead of the time,
- * because a program that was paused has not heard its server.
+ * The watches move to another server after this many failed health checks in a row. A timeout instead of a count would
+ * blame the server when the client process itself was suspended.
  */
 const badChecksMax = 3;
-/** A server whose state is older than this (ms) has lost the leader, or is far behind. */
+/** A server fails the health check if its data is more than this many ms out of date: it has no leader, or lags badly. */
 const ageMsMax = 1_000;
 /** The time limit of a request, in ms. It is long, because the answer may wait behind a large value on a slow network. */
 const requestMs = 120_000;
-/** While this many requests are in flight, further orders wait, and then share a request. */
+/** The maximum number of requests in flight. Further watch commands (`WatchOrder`) are queued and sent in batches. */
 const requestsMax = 4;
-/** A request gets no more orders when it has this many bytes. */
+/** Watch commands are batched into one request until it reaches this many bytes. */
 const requestBytes = 64 * 1024;
 
 export type Notice =
@@ -40,29 +40,31 @@ export type Notice =
 export interface WatchConnectionOwner {
   hasWatches(): boolean;
   notice(notice: Notice): void;
-  /** Called at each check that finds a server in contact with the leader. */
+  /** Called after each successful health check: the server answers, and is in contact with the leader. */
   works(): void;
-  /** The connection is of no more use, and the owner must close it. `isForeign`: the server belongs to another cluster. */
+  /** Called when the connection has failed; the owner must close it. `isForeign`: the server belongs to another cluster. */
   failed(reason: string, isForeign: boolean): void;
 }
 
-/** One connection to one server, for all watches of a client. It is not repaired: after a failure, a new one replaces it. */
+/**
+ * One connection to one server, for all watches of a client. It never reconnects: after a failure, a new one replaces it.
+ */
 export class WatchConnection {
   readonly #core: ClientCore;
   readonly #clock: Clock;
   readonly #end: ClientEnd;
   readonly #name: string;
-  /** Undefined when the connection is closed. */
+  /** Receives the server's notifications and this connection's failures. Undefined after `close`. */
   #owner: WatchConnectionOwner | undefined;
   readonly #orders: WatchOrder[] = [];
-  /** The numbers of requests, answers and notices so far. */
+  /** Counts of the messages sent and received on this connection, for detecting a lost or reordered one. */
   #requestCount = 0;
   #answerCount = 0;
   #noticeCount = 0;
   #isSendScheduled = false;
   #timer: Timer | undefined;
   #badChecks = 0;
-  /** Whether the last answer has told that the state of the server is new. */
+  /** Whether the server's last answer reported that its data is at most `ageMsMax` out of date. */
   #isFresh = false;
 
   constructor(core: ClientCore, address: Address, owner: WatchConnectionOwner) {
@@ -79,7 +81,7 @@ export class WatchConnection {
     });
   }
 
-  /** Sends an order at the end of this turn of the event loop. */
+  /** Queues a watch command. The queued commands are sent together at the end of this turn of the event loop. */
   order(order: WatchOrder): void {
     this.#orders.push(order);
     this.#timer ??= this.#clock.after(checkEveryMs, this.#check);
@@ -148,7 +150,7 @@ export class WatchConnection {
     this.#timer = undefined;
     if (!this.#owner?.hasWatches()) return;
     this.#timer = this.#clock.after(checkEveryMs, this.#check);
-    // The dial has a time limit of its own.
+    // Skip the health check while connecting, which has its own timeout.
     if (!this.#end.isConnected) return;
     const { isReady } = this.#end;
     this.#badChecks = isReady && this.#isFresh ? 0 : this.#badChecks + 1;
@@ -161,7 +163,7 @@ export class WatchConnection {
   };
 }
 
-/** Throws DecodeError. */
+/** Decodes a message that the server pushes to watches: events, progress, or the end of a watch. Throws DecodeError. */
 export function readNotice(reader: ByteReader): Notice {
   const type = reader.u8();
   if (type === noticeType.page) {

@@ -8,7 +8,7 @@ import { ScannedRecord } from "../scanned-record.ts";
 
 /** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
 export class WatchEvent {
-  /** `expired`: the key was deleted because its time was over. */
+  /** `put`, `delete`, or `expired` when the servers deleted the key because it had expired. */
   readonly type: EventKind;
   /** The revision of the change. */
   readonly revision: number;
@@ -38,14 +38,14 @@ export class WatchEvent {
   }
 }
 
-/** All watched changes of one revision. A watch has delivered all earlier changes before. */
+/** All changes that one revision made to the watched keys. Updates arrive in the order of their revisions. */
 export interface WatchUpdate {
   readonly revision: number;
   /** At most one event for each key. Empty only in a report of progress. */
   readonly events: readonly WatchEvent[];
 }
 
-/** Reads a page of events that the program may keep. Throws DecodeError. */
+/** Decodes a page of events, with copies that do not keep a much larger receive buffer alive. Throws DecodeError. */
 export function readEventPage(payload: ByteReader): EventPage<WatchEvent> {
   const { upTo, events } = decodeEventPage(payload);
   const kept = (key: Bytes, record: KeyRecord | undefined) =>

@@ -6,18 +6,21 @@ import type { GivenBytes } from "../given-bytes.ts";
 import { shown } from "../given-options.ts";
 import { type GivenRange, keyOf, rangeOf } from "../given-range.ts";
 
-/** Without `key`, `prefix`, `start` and `end`, all keys are watched. */
+/** Without `key`, `prefix`, `start` and `end`, `follow` and `watch` cover all keys. */
 export interface FollowOptions extends GivenRange {
   /** Only this key. It cannot be combined with `prefix`, `start` and `end`. */
   readonly key?: GivenBytes;
   /** Each event also has the record that its key had before. */
   readonly previous?: boolean;
   /**
-   * After changes of other keys, an update without events tells the revision within about 5 seconds. A program that
-   * stores its position needs this, because the servers keep old revisions only for some time.
+   * When only unwatched keys change, delivers an update without events within about 5 seconds. Use this if you save the
+   * revision to resume from later: otherwise it may grow so old that the servers have compacted it.
    */
   readonly progress?: boolean;
-  /** The time limit for the start, in ms. A watch that has started has no limit. Default: the `timeoutMs` of the client. */
+  /**
+   * How long to wait for a server to accept the watch, in ms. No timeout applies after that. Default: the `timeoutMs` of
+   * the client.
+   */
   readonly timeoutMs?: number;
   /** Ends the watch. Its loop then throws a KVError with the code `Aborted`. */
   readonly signal?: AbortSignal;
@@ -34,14 +37,14 @@ export interface WatchOptions extends FollowOptions {
    * after the one that the database has when the watch starts.
    */
   readonly from?: number;
-  /** Only events of these types. Default: all three. */
+  /** Only events of these types. Default: `put`, `delete` and `expired`. */
   readonly types?: readonly EventKind[];
 }
 
-/** No server allows a key with this many bytes. The limit keeps a request below the size of a frame. */
+/** The maximum size of a watched key or range bound, so that the request fits into a frame. No stored key is this large. */
 const boundBytesMax = 2 * 1024 * 1024;
 
-/** Returns the events that the options ask for. Throws TypeError when the options are not valid, or allow no event. */
+/** Converts the options into the event filter for the server. Throws TypeError if they are invalid or can match nothing. */
 export function selectionOf(options: WatchOptions): Selection {
   const range = watchedRange(options);
   if (Math.max(range.start.length, range.end?.length ?? 0) > boundBytesMax)
@@ -56,7 +59,7 @@ export function selectionOf(options: WatchOptions): Selection {
 
 function watchedRange(options: FollowOptions): KeyRange {
   const range = rangeOf(options);
-  // `{key: undefined}` is a mistake in the program. It must not watch all keys.
+  // Below, `"key" in options` makes an accidental `{key: undefined}` throw, instead of watching all keys.
   const isRange = (options.prefix ?? options.start ?? options.end) !== undefined;
   if (isRange && options.key !== undefined)
     throw new TypeError("Cannot watch a key and a range at once: give key, or prefix, start and end");
