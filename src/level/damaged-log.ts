@@ -9,7 +9,7 @@ import { DecodeError } from "../lib/codec.ts";
 import { logFilesIn } from "./log-record.ts";
 import { readLog } from "./read-log.ts";
 
-/** Reads the log for a repair. An open stops at the first missing write, and this reader goes on behind it. */
+/** Reads the write-ahead log for `repair`. Unlike normal recovery, it continues past missing or damaged writes. */
 export class DamagedLog implements OwnerLog {
   readonly #disk: Disk;
   readonly #folder: string;
@@ -44,13 +44,19 @@ export class DamagedLog implements OwnerLog {
       if (batch !== undefined) yield { sequence, batch };
   }
 
-  /** Yields one record for each sequence number, in order. A record without a batch only proves that the write existed. */
+  /**
+   * Yields the log records with sequence numbers above `after`, in order. `batch` is undefined for a write that is known
+   * to have existed, but whose content is lost.
+   */
   *#records(after: number): Iterable<{ sequence: number; batch: WriteBatch | undefined }> {
     for (const [sequence, payload] of this.#read().payloads)
       if (sequence > after) yield { sequence, batch: batchOf(payload) };
   }
 
-  /** Reads the files only once. A failing disk may return less at a second read, and the report would then be wrong. */
+  /**
+   * Reads the log files once and caches the result. A failing disk may return less on a second read, and the repair
+   * report would then not match what was recovered.
+   */
   #read() {
     if (this.#content !== undefined) return this.#content;
     const unreadable: string[] = [];

@@ -21,7 +21,10 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
   return folder;
 }
 
-/** Many programs have a file with the name MANIFEST. Only beside runs or a log can it be the damaged one of a database. */
+/**
+ * Throws FORMAT if the folder's MANIFEST belongs to another program. If the folder also has run files or log files, an
+ * unrecognized MANIFEST is assumed to be ours, but damaged.
+ */
 function refuseOtherManifest({ disk }: EmbeddedEnv, folder: string, action: string): void {
   if (disk.list(folder).some(isRunName) || logFilesIn(disk, folder).length > 0) return;
   const manifest = disk.read(manifestPath(folder));
@@ -32,7 +35,7 @@ function refuseOtherManifest({ disk }: EmbeddedEnv, folder: string, action: stri
   );
 }
 
-/** Throws CORRUPTION if only the log of a database is left. An open must not take such a folder for an empty one. */
+/** Throws CORRUPTION if the folder has log files but no store, so that `open` does not mistake it for an empty folder. */
 export function refuseLoneLog({ disk }: EmbeddedEnv, folder: string): void {
   if (logFilesIn(disk, folder).length > 0 && !storeExists(disk, folder))
     throw corruption(`open "${folder}"`, "it holds a log but no MANIFEST");

@@ -5,9 +5,9 @@ import type { LoggedStore } from "./logged-store.ts";
 import { Turns } from "./turns.ts";
 import { keptBufferBytesMax } from "./write-ahead-log.ts";
 
-/** A group of this many bytes takes no more writes, because to apply it blocks the event loop for a few ms. */
+/** The size at which a commit group accepts no more writes. Applying this many bytes blocks the event loop for a few ms. */
 const groupBytesMax = 1024 * 1024;
-/** The time, in ms, after which a waiting call looks again whether the worker has caught up. */
+/** How often a stalled write or a `compactRange` checks whether the background worker has caught up, in ms. */
 export const retryMs = 1;
 
 /** Writes that share one record of the log, one sync and one promise. */
@@ -20,16 +20,16 @@ interface Group {
 }
 
 /**
- * Does writes in the order of their calls. While the disk syncs one group of writes, the next group gathers. Readers see
- * a write that asks for a sync only after the sync, so a power cut cannot take back what they have read from it.
+ * Commits writes in call order. Writes that arrive during a sync form a group that shares the next sync. A write with
+ * `sync` becomes visible only after its sync, so a power cut cannot undo it after it was read.
  */
 export class GroupCommit {
   readonly #logged: LoggedStore;
   readonly #clock: Clock;
   readonly #turns: Turns;
-  /** Oldest first. The callers limit the length: it holds only writes whose promises have not settled. */
+  /** The pending groups of writes, oldest first. There is no maximum: callers limit it by awaiting their writes. */
   readonly #groups: Group[] = [];
-  /** The empty batch of a finished group. The next group uses its memory. */
+  /** The cleared batch of a finished group, kept so that the next group can reuse its buffer. */
   #spare: WriteBatch | undefined;
 
   constructor(logged: LoggedStore, clock: Clock) {
@@ -47,7 +47,10 @@ export class GroupCommit {
     this.#logged.apply(batch);
   }
 
-  /** Does the write at once if it need not wait. Otherwise copies the batch into a group. */
+  /**
+   * Writes immediately if no sync is needed, no earlier write is pending, and the store has room. Otherwise copies the
+   * batch into a group that is committed later.
+   */
   writeAsync(batch: WriteBatch, needsSync: boolean): Promise<void> | undefined {
     if (!needsSync && this.#groups.length === 0 && this.#logged.makeRoom()) {
       this.#logged.append(batch);
@@ -60,7 +63,7 @@ export class GroupCommit {
     return group.outcome.promise;
   }
 
-  /** Blocks until all groups are done. The error of a group goes to its promise. */
+  /** Commits all pending groups synchronously. A failure rejects the group's promise, and is not thrown. */
   finish(): void {
     while (this.#groups.length > 0) {
       const group = this.#groups[0]!;
@@ -103,7 +106,7 @@ export class GroupCommit {
     });
   }
 
-  /** Runs a step of the oldest group, and fails the group if the step throws. Does nothing if the group has ended. */
+  /** Runs `step` for the oldest group, and rejects the group if it throws. Does nothing if `group` is already settled. */
   #attempt(group: Group, step: () => void): void {
     if (this.#groups[0] !== group) return;
     try {
@@ -124,7 +127,7 @@ export class GroupCommit {
     this.#groups.shift();
     if (batch.approximateSize <= keptBufferBytesMax) this.#spare = batch;
     batch.clear();
-    // The next group begins a moment later. So the callers that have just got their answer can still join it.
+    // Defer the next group, so that the callers whose promises have just settled can add their next writes to it.
     const next = this.#groups[0];
     if (next !== undefined) this.#clock.soon(() => this.#begin(next));
   }

@@ -5,16 +5,18 @@ import { withEmbeddedAdvice } from "./advice.ts";
 import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 
 /**
- * LevelDB's iterator. It shows the database as it was when the iterator was made. At first it stands on no key: call a
- * seek method. Close it, because it keeps memory and files in use.
+ * A LevelDB-style iterator over the database as it was when the iterator was created. Call a seek method first. Close it
+ * after use, because it keeps memory and files in use.
  *
- * A move that meets damage throws CORRUPTION or IO_ERROR, so a loop cannot take the damage for the end of the keys.
- * `next`, `prev` and the methods that read throw INVALID_ARGUMENT unless `valid()` is true.
+ * A seek or step that hits unreadable data throws CORRUPTION or IO_ERROR, so a loop cannot mistake the damage for the end
+ * of the keys. `next`, `prev` and the methods that read throw INVALID_ARGUMENT unless `valid()` is true.
  */
 export class LevelDBIterator {
   readonly #inner: MergingIterator;
   readonly #store: { readonly sequence: number };
-  /** The current row, once it was read. It is valid until the iterator moves or the store passes `#rowSequence`. */
+  /**
+   * Caches the current row until the iterator moves, or a write advances the store's sequence number past `#rowSequence`.
+   */
   #knownRow: ShownRow | undefined;
   #rowSequence = 0;
 
@@ -23,12 +25,12 @@ export class LevelDBIterator {
     this.#inner = inner;
   }
 
-  /** Whether the iterator stands on a key. */
+  /** Whether the iterator is positioned at a key. */
   valid(): boolean {
     return this.#inner.valid();
   }
 
-  /** The error that a move has thrown, if there was one. */
+  /** Returns the error that a seek, `next` or `prev` has thrown while reading the store, if any. */
   status(): KvraftError | undefined {
     return withEmbeddedAdvice(this.#inner.status());
   }
@@ -83,7 +85,7 @@ export class LevelDBIterator {
     return this.#row().compareKey(keyBytesOf(other));
   }
 
-  /** Calling it again does nothing. */
+  /** Releases the memory and files that the iterator holds. Calling it again does nothing. */
   close(): void {
     this.#inner.close();
   }

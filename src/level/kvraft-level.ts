@@ -48,7 +48,7 @@ const manifest = {
   additionalMethods: { approximateSize: true, compactRange: true },
 };
 
-/** `clear` deletes in batches of this many bytes, so that it needs little memory and lets the event loop turn. */
+/** `clear` deletes in batches of this many bytes, so that it needs little memory and does not block the event loop. */
 const clearBatchBytes = 32 * 1024;
 
 /** Adds the options `sync`, `fillCache` and `highWaterMarkBytes` to the types of the inherited methods. */
@@ -80,15 +80,15 @@ export interface KvraftLevel<Key = string, Value = string> {
 }
 
 /**
- * Takes the place of classic-level, without a native addon. `LevelDB` describes the guarantees. abstract-level calls the
- * methods whose names begin with an underscore, with encoded keys and values.
+ * A replacement for classic-level that works without a native addon. `LevelDB` describes the guarantees. abstract-level
+ * calls the methods whose names begin with an underscore, with encoded keys and values.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface names only inherited methods
 export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Data | Buffer, Key, Value> {
   readonly location: string;
   readonly #batch = new ReusedBatch();
   readonly #turns = new Turns(new BunClock());
-  /** Calls with several steps that are under way. `close` waits for them. */
+  /** The `clear` and `compactRange` calls in progress. `close` waits for them. */
   readonly #longCalls = new Set<Promise<void>>();
   #opened: LevelDB | undefined;
 
@@ -119,7 +119,7 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
     this.location = location;
   }
 
-  /** Returns about how many bytes of files the keys from `start` up to, but without, `end` take up. */
+  /** Estimates the disk space, in bytes, of the keys from `start` (inclusive) to `end` (exclusive). */
   async approximateSize<K = Key>(start: K, end: K, options?: KeyOptions<K>): Promise<number> {
     if (this.status === "opening") await this.open({ passive: true });
     const range = { start: this.#encode(start, options), limit: this.#encode(end, options) };
@@ -257,7 +257,7 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   }
 
   #encode<K>(key: K, options: KeyOptions<K> | undefined): Data {
-    // `keyEncoding` takes any name, and undefined for the default encoding. Its declaration is narrower.
+    // The cast is safe: `keyEncoding` also accepts any encoding name, or undefined for the default, despite its type.
     return this.keyEncoding(options?.keyEncoding as Level.Transcoder.MixedEncoding<K, Data, K>).encode(key);
   }
 }

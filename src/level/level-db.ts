@@ -25,13 +25,13 @@ export { KvraftError, WriteBatch };
 export interface WriteOptions {
   /**
    * Whether the write, and all writes before it, must be on the disk before the call ends. Then they survive a power cut.
-   * Every write survives the end of the process. Default: false.
+   * Even without `sync`, a write survives a crash of the process. Default: false.
    */
   readonly sync?: boolean | undefined;
 }
 
 export interface ReadOptions {
-  /** Reads this state instead of the present one. */
+  /** Reads from this snapshot instead of the current state. */
   readonly snapshot?: Snapshot | null | undefined;
   /** Whether the blocks that are read go into the cache. Default: true for a get, false for an iterator. */
   readonly fillCache?: boolean | undefined;
@@ -44,18 +44,18 @@ export interface Snapshot {
   [Symbol.dispose](): void;
 }
 
-/** The keys from `start` up to, but without, `limit`. */
+/** The keys from `start` (inclusive) to `limit` (exclusive). */
 export interface Range {
   readonly start: Data;
   readonly limit: Data;
 }
 
-/** The largest batch, in bytes. A batch must fit into the addresses that a full memtable has left. */
+/** The largest batch, in bytes. Even when added to a full memtable, a batch must not overflow the memtable's offsets. */
 const batchBytesMax = 128 * 1024 * 1024;
 
 /**
- * Keys are in the order of their bytes. The database copies what it takes and what it returns. All methods block, except
- * those that return a promise. Errors are KvraftErrors; after `close` the code is CLOSED.
+ * An embedded key-value database with keys in bytewise order. Keys and values are copied on the way in and out. All
+ * methods block, except those that return a promise. Errors are KvraftErrors; after `close` the code is CLOSED.
  */
 export class LevelDB {
   readonly #clock: Clock;
@@ -67,8 +67,9 @@ export class LevelDB {
   #isClosed = false;
 
   /**
-   * Opens and locks the database in a folder, and recovers the writes of its log. Throws NOT_FOUND or EXISTS as the options
-   * say, LOCKED if the database is open, CORRUPTION if it is damaged, and FORMAT for a folder of Google's LevelDB.
+   * Opens and locks the database in a folder, and recovers the writes of its log. Throws NOT_FOUND or EXISTS (see
+   * `createIfMissing` and `errorIfExists`), LOCKED if the database is already open, CORRUPTION if it is damaged, and
+   * FORMAT for a folder of Google's LevelDB.
    */
   static open(folder: string, options: Options = {}): LevelDB {
     try {
@@ -87,7 +88,8 @@ export class LevelDB {
 
   /**
    * Makes a damaged database usable again with everything that can be read, and reports what was lost. It keeps the files
-   * that it replaces, and leaves a sound database as it is. After a crash, call it again. `options` apply to new files.
+   * that it replaces, and leaves an undamaged database unchanged. If a crash interrupts the repair, call it again.
+   * `options` apply to new files.
    *
    * Throws NOT_FOUND if there is no database, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT if it
    * belongs to another program or a newer version, and NO_SPACE or IO_ERROR if the disk fails.
@@ -106,7 +108,10 @@ export class LevelDB {
     this.#writes = new GroupCommit(this.#logged, env.clock);
   }
 
-  /** Returns the value, or undefined if the key does not exist. Throws CORRUPTION or IO_ERROR, and names the file. */
+  /**
+   * Returns the value, or undefined if the key does not exist. Throws CORRUPTION or IO_ERROR, with the file's name, when
+   * a file cannot be read.
+   */
   get(key: Data, options?: ReadOptions): Buffer | undefined {
     const value = this.#find(key, options);
     return value && bufferOf(value, 0, value.length);
@@ -133,11 +138,11 @@ export class LevelDB {
   }
 
   /**
-   * Applies a batch of at most 128 MiB. Readers and crashes see all of its operations or none. An empty batch with `sync`
-   * makes the earlier writes durable.
+   * Applies a batch of at most 128 MiB atomically, even across a crash. An empty batch with `sync` makes the earlier
+   * writes durable.
    *
    * Throws NO_SPACE or IO_ERROR if the disk fails. Then reads still work, but every write throws until the database is
-   * opened again. The write that met the failure may or may not exist after that open.
+   * opened again. After reopening, the failed write may or may not be present.
    */
   write(batch: WriteBatch, options?: WriteOptions): void {
     this.#checkBatch(batch);
@@ -165,14 +170,14 @@ export class LevelDB {
     return new LevelDBIterator(this.#store.newIterator(this.#readOptions(options)), this.#store);
   }
 
-  /** Returns the present state. A snapshot copies nothing, but keeps memory and files in use until it is released. */
+  /** Takes a snapshot of the current state. It copies nothing, but keeps memory and files in use until it is released. */
   getSnapshot(): Snapshot {
     const snapshot: Snapshot = { [Symbol.dispose]: () => this.releaseSnapshot(snapshot) };
     this.#snapshots.set(snapshot, this.#store.getSnapshot());
     return snapshot;
   }
 
-  /** Iterators that were made from the snapshot stay valid. Calling it again, or after `close`, does nothing. */
+  /** Releases a snapshot. Iterators created from it stay valid. Calling it again, or after `close`, does nothing. */
   releaseSnapshot(snapshot: Snapshot): void {
     const inner = this.#snapshots.get(snapshot);
     this.#snapshots.delete(snapshot);
@@ -184,7 +189,7 @@ export class LevelDB {
     return this.#store.getProperty(name);
   }
 
-  /** Returns about how many bytes each range takes up in files. Writes that are not flushed yet do not count. */
+  /** Estimates the disk space of each range, in bytes. Writes that are still in a memtable are not included. */
   approximateSizes(ranges: readonly Range[]): number[] {
     return this.#store.approximateSizes(
       ranges.map(({ start, limit }) => ({ start: keyBytesOf(start), limit: keyBytesOf(limit) })),
@@ -232,7 +237,7 @@ export class LevelDB {
     this.close();
   }
 
-  /** Does the steps of a compaction. Yields whenever the caller must wait for the worker. */
+  /** Flushes the memtable and compacts the range. Yields whenever the caller must wait for the background worker. */
   *#compaction(begin: Data | undefined, end: Data | undefined): IterableIterator<void> {
     this.#checkOpen();
     const [first, last] = [begin, end].map((key) => (key === undefined ? key : copyBytes(keyBytesOf(key))));
@@ -252,7 +257,7 @@ export class LevelDB {
     }
   }
 
-  /** Returns undefined for the default options, because the store has a faster path for them. */
+  /** Converts read options for the store. Returns undefined if none is set, which selects the store's fast path. */
   #readOptions(options: ReadOptions | undefined): StoreReadOptions | undefined {
     const fillCache = options?.fillCache;
     if (typeof options === "object" && options !== null && Symbol.dispose in options)

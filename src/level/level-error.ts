@@ -19,7 +19,10 @@ const levelCodes: Partial<Record<ErrorCode, string>> = {
   CLOSED: "LEVEL_DATABASE_NOT_OPEN",
 };
 
-/** Throws the error with Level's code, and with the original as its cause. If Level has no code, throws the original. */
+/**
+ * Rethrows a KvraftError as a `LevelError` with the matching `LEVEL_*` code. Any other error, or one without a matching
+ * code, is rethrown unchanged.
+ */
 export function throwLevelError(error: unknown): never {
   if (!(error instanceof KvraftError)) throw error;
   const code = levelCodes[error.code];

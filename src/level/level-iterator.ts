@@ -10,12 +10,12 @@ export interface LevelIteratorOptions extends AbstractIteratorOptions<Data, Data
   readonly highWaterMarkBytes?: number | undefined;
 }
 
-/** By default, `nextv` returns fewer entries than it was asked for when it has read more than this number of bytes. */
+/** The default of `highWaterMarkBytes`: `nextv` stops adding entries once it has read more than this many bytes. */
 const pageBytesMax = 1024 * 1024;
 
-/** The iterator of KvraftLevel. abstract-level counts the limit, and decodes the entries. */
+/** The iterator of KvraftLevel. Its base class enforces the option `limit` and decodes the entries. */
 export class LevelIterator<Database> extends AbstractIterator<Database, Data, Data> {
-  /** Undefined if the snapshot was closed. abstract-level then refuses every read before it gets here. */
+  /** Undefined if the iterator was created from a closed snapshot. abstract-level then rejects every read itself. */
   readonly #cursor: RangeCursor | undefined;
   readonly #options: LevelIteratorOptions;
   readonly #turns: Turns;
@@ -77,7 +77,10 @@ export class LevelIterator<Database> extends AbstractIterator<Database, Data, Da
   }
 }
 
-/** Looks at the signal only after the caller has got its promise, so that an abort right after the call wins. */
+/**
+ * Resolves with `answer`, or rejects if `signal` is aborted. Checks the signal after an `await`, so that an abort right
+ * after the call still rejects it.
+ */
 async function unlessAborted<Result>(answer: Result | Promise<Result>, signal: AbortSignal): Promise<Result> {
   const result = await answer;
   if (!signal.aborted) return result;

@@ -1,10 +1,10 @@
 import { AbstractSnapshot } from "abstract-level";
 import type { Snapshot } from "./level-db.ts";
 
-/** The declarations of abstract-level lack the argument of this constructor. */
+/** `AbstractSnapshot`, retyped because abstract-level's type declarations omit the constructor's `options` argument. */
 const SnapshotBase: new (options: object) => AbstractSnapshot = AbstractSnapshot;
 
-/** The snapshot of KvraftLevel. */
+/** Wraps a `LevelDB` snapshot in the interface of abstract-level. `KvraftLevel.snapshot()` returns it. */
 export class LevelSnapshot extends SnapshotBase {
   readonly inner: Snapshot;
   isReleased = false;

@@ -15,9 +15,9 @@
  *     headerCrc  = u32, CRC-32 of the 28 bytes before it
  *     payload    = an encoded WriteBatch
  *
- * A record without a payload is no write. It repeats the last sequence number, and only tells `synced`.
+ * A record without a payload is not a write. It repeats the last sequence number, and exists only to store `synced`.
  *
- * Both checksums start from the salt. So a value cannot imitate a record, and old bytes of another file do not count.
+ * Both checksums are seeded with the salt, so neither a user's value nor leftover bytes of another file pass as a record.
  *
  * Example: write 2 with the payload AB, after write 1 was synced, in 0000000000000001-0000002a.wal:
  *
@@ -78,7 +78,7 @@ export function writeRecord(
 
 /**
  * Yields all valid records in the content of a file, also those that follow damaged bytes. Throws FORMAT for a record of
- * an unknown format, and DecodeError for an impossible number with a right checksum.
+ * an unknown format, and DecodeError for a header with a valid checksum but a number out of range.
  */
 export function* recordsOf(bytes: Bytes, { path, salt }: LogFile): IterableIterator<LogRecord> {
   let at = 0;

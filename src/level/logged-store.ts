@@ -9,21 +9,21 @@ import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax }
 import type { WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
- * `close` waits for merges while there are more runs. Each short-lived program may add a run, and none of them would leave
- * the worker time to merge.
+ * `close` waits for merges until the store has at most this many runs. Otherwise runs would pile up when short-lived
+ * programs each add one and exit before the worker can merge them.
  */
 const closedRunsMax = 24;
-/** The longest time, in ms, between two looks at a worker that a blocking call waits for. */
+/** A call that blocks on the background worker rechecks its progress at least this often, in ms. */
 const pauseMs = 100;
 
 /**
- * A store together with its write-ahead log. A write has four steps: `makeRoom`, `append`, an optional sync, and the
- * change of the store. The next write begins only after the last step.
+ * A store together with its write-ahead log. A write has four steps: `makeRoom`, `append`, an optional sync, and `apply`.
+ * The next write begins only after the last step.
  */
 export class LoggedStore {
   readonly store: Store;
   readonly #log: WriteAheadLog;
-  /** The first error of the log. No write follows it, because nobody knows what the log contains now. */
+  /** The first error of an append, sync or apply. All later writes throw it, because the state on disk is now uncertain. */
   #failure: unknown;
 
   constructor(env: EmbeddedEnv, folder: string, options: StoreOptions) {
@@ -43,7 +43,7 @@ export class LoggedStore {
       this.store.close();
       throw error;
     }
-    // The store keeps `flushed`, and with it the variables of this call.
+    // Free the recovered log's content. The store keeps the closure `flushed`, which would keep `checked` in memory.
     checked = undefined;
     isRecovered = true;
   }
@@ -58,10 +58,13 @@ export class LoggedStore {
     return this.store.pressure < 1 || !this.#hasWorker;
   }
 
-  /** Passes the memtable to the worker. Returns false if the worker cannot take it yet. Throws as `makeRoom` does. */
+  /**
+   * Hands the memtable to the worker for flushing, and ends the current log file. Returns false if the worker cannot take
+   * it yet. Throws as `makeRoom` does.
+   */
   trySeal(): boolean {
     this.#checkFailure();
-    // A program that writes in one long loop gives the reports of the worker no other chance to arrive.
+    // Poll for the worker's messages. They cannot arrive through the event loop while the caller writes in a tight loop.
     this.store.pause(0);
     if (!this.store.canSeal) return false;
     this.store.seal(appliedOf(this.store));
@@ -98,12 +101,12 @@ export class LoggedStore {
     }
   }
 
-  /** Shows a batch of the log to readers. */
+  /** Writes a batch that is already in the log to the memtable, which makes it visible to readers. */
   apply(batch: WriteBatch): void {
     try {
       if (batch.count > 0) this.store.write(batch);
     } catch (error) {
-      // The memory has run out. A later flush would make half of the batch durable.
+      // Out of memory, perhaps in the middle of the batch. Refuse all further writes, so that no flush stores half of it.
       throw this.#fail(error);
     }
   }
@@ -142,7 +145,7 @@ export class LoggedStore {
     try {
       this.#log.dropUpTo(this.store.applied.index);
     } catch (error) {
-      // A file that stays does no harm, and the next open removes it.
+      // Ignore a failure to delete a flushed log file. The next `open` deletes it.
       if (!(error instanceof KvraftError)) throw error;
     }
   }

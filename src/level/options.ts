@@ -4,13 +4,19 @@ import type { LevelDBOptions as StoreOptions } from "../leveldb/options.ts";
 import { wrongOption } from "../leveldb/settings.ts";
 import { KvraftError } from "../lib/error.ts";
 
-/** The options of `LevelDB.open`, with the names that LevelDB and classic-level use. Each open may choose others. */
+/**
+ * The options of `LevelDB.open`, with the names that LevelDB and classic-level use. They may differ each time a database
+ * is opened.
+ */
 export interface Options {
   /** Creates the folder and the database if they do not exist. Default: false. */
   readonly createIfMissing?: boolean | undefined;
   /** Throws EXISTS if the database exists. Default: false. */
   readonly errorIfExists?: boolean | undefined;
-  /** Checks all files during the open, and refuses every gap in the log. Reads check in any case. Default: false. */
+  /**
+   * Makes `open` verify all files, and fail if a write is missing from the middle of the log, even an unsynced one. Reads
+   * always verify checksums. Default: false.
+   */
   readonly paranoidChecks?: boolean | undefined;
   /** Bytes of writes that are collected in memory for one flush. Up to three such buffers exist. Default: 16 MiB. */
   readonly writeBufferSize?: number | undefined;
@@ -18,7 +24,7 @@ export interface Options {
   readonly cacheSize?: number | undefined;
   /** Bytes of a block, the unit in which files are read. Default: 4,096. */
   readonly blockSize?: number | undefined;
-  /** Bytes at which a file ends and the next begins. Default: an eighth of `writeBufferSize`, at most 8 MiB. */
+  /** The target size of a table file, in bytes. Default: an eighth of `writeBufferSize`, at most 8 MiB. */
   readonly maxFileSize?: number | undefined;
   /** Number of files that reads keep open. Default: 1,000 for all databases together, or fewer by `ulimit -n`. */
   readonly maxOpenFiles?: number | undefined;
@@ -28,17 +34,17 @@ export interface Options {
   readonly compression?: boolean | "none" | "prefixes" | "zstd" | undefined;
   /** The level of zstd. Default: 1. */
   readonly compressionLevel?: number | undefined;
-  /** Gets one line for each event that an operator may want to know, in a later turn of the event loop. */
+  /** Receives the database's diagnostic messages, one line per call. It is called asynchronously. */
   readonly infoLog?: ((line: string) => void) | undefined;
   /** Replaces the disk, the clock and the threads, for tests. Its interface may change with any version. */
   readonly env?: EmbeddedEnv | undefined;
 }
 
 const writeBufferBytesMin = 1024;
-/** A file of the log is about as large as the write buffer, and an open reads it into memory in one piece. */
+/** The largest `writeBufferSize`. A log file grows to about that size, and `open` must read it into memory whole. */
 const writeBufferBytesMax = 1024 ** 3;
 
-/** The worker is TypeScript in the sources and JavaScript in the package, as this file is. */
+/** The script of the worker thread: `worker.ts` when run from source, and `worker.js` in the published package. */
 const workerProgram = new URL(import.meta.url.endsWith(".ts") ? "worker.ts" : "worker.js", import.meta.url);
 
 export function envOf({ env, maxOpenFiles }: Options): EmbeddedEnv {
@@ -46,12 +52,12 @@ export function envOf({ env, maxOpenFiles }: Options): EmbeddedEnv {
   return env ?? embeddedEnv(workerProgram, maxOpenFiles);
 }
 
-/** Translates the options for the store, which checks the rest of them. */
+/** Converts the public options into `StoreOptions`. Validates some of them; the store validates the others. */
 export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
   const { compression, infoLog } = options;
   checkKinds(options);
   checkRange("writeBufferSize", options.writeBufferSize, writeBufferBytesMin, writeBufferBytesMax);
-  // The store would report these three under other names.
+  // Check these three here, because the store's error messages would use its internal option names.
   checkRange("cacheSize", options.cacheSize, 0, 64 * 1024 ** 3);
   checkRange("blockSize", options.blockSize, 1024, 1024 ** 2);
   checkRange("maxFileSize", options.maxFileSize, 1024, 4 * 1024 ** 3);
@@ -66,7 +72,7 @@ export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
     filterBitsPerKey: options.filterBitsPerKey,
     compression: typeof compression === "boolean" ? (compression ? "zstd" : "none") : compression,
     compressionLevel: options.compressionLevel,
-    // The store reports in the middle of its calls. There, a function that throws or writes would break the call.
+    // Defer `infoLog`. The store logs in the middle of an operation, which a callback that throws or writes would break.
     report: (line) => infoLog && clock.soon(() => infoLog(line)),
     acceptsRepaired: true,
   };
@@ -79,14 +85,17 @@ const types = {
   infoLog: "function",
 };
 
-/** Options of other databases that must not be ignored, with the reason why they do not exist here. */
+/** Unsupported options that would be dangerous to ignore, each with the explanation for its error message. */
 const refused = {
   comparator: "keys are always in the order of their bytes; encode the keys so that this order fits",
   sync: "it belongs to a write; pass { sync: true } to each write that needs it",
   readOnly: "every open may write to the folder; open a copy",
 };
 
-/** Other unknown names are allowed, because abstract-level and its plugins pass their own options along. */
+/**
+ * Throws for an option with a wrong type (see `types`) or an unsupported one (see `refused`). Unknown options are
+ * allowed, because abstract-level and its plugins pass their own along.
+ */
 function checkKinds(options: Options): void {
   for (const [name, type] of Object.entries(types)) {
     const value: unknown = Reflect.get(options, name) ?? undefined;

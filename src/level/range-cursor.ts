@@ -19,7 +19,7 @@ export class RangeCursor {
   readonly #end: Bytes | undefined;
   readonly #isReverse: boolean;
   #state: "seeking" | "moving" | "ended" = "seeking";
-  /** A forward walk begins at this key, and a reverse walk begins before it. */
+  /** The next seek target. A forward cursor starts at or after this key, and a reverse cursor starts before it. */
   #from: Bytes | undefined;
 
   constructor({ gt, gte, lt, lte, reverse }: LevelRange, newIterator: () => LevelDBIterator) {
@@ -30,7 +30,7 @@ export class RangeCursor {
     this.iterator = newIterator();
   }
 
-  /** Lets the walk continue at `target`. A target outside of the range ends the walk. */
+  /** Makes the next `advance` start at `target`. If `target` is outside of the range, `advance` returns false. */
   seek(target: Data): void {
     const key = keyBytesOf(target);
     const isInside =
@@ -40,7 +40,7 @@ export class RangeCursor {
     this.#from = this.#isReverse ? successorOf(key) : copyOf(key);
   }
 
-  /** Moves the iterator to the next key of the walk. Returns false if there is none. */
+  /** Moves the iterator to the next key of the range, in the cursor's direction. Returns false if there is none. */
   advance(): boolean {
     const { iterator } = this;
     if (this.#state === "ended") return false;

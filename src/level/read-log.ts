@@ -3,17 +3,17 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type LogFile, recordsOf } from "./log-record.ts";
 
 export interface LogContent {
-  /** The payloads by their sequence numbers, in any order. An empty payload only proves that the write existed. */
+  /** The encoded batches by sequence number, unordered. An empty one marks a write that existed, but was not found. */
   readonly payloads: Map<number, Bytes>;
-  /** The log says that all writes up to this number were durable. */
+  /** The highest sequence number that any record reports as synced to disk. */
   readonly synced: number;
-  /** The size of all files. */
+  /** The total size of the log files. */
   readonly bytes: number;
 }
 
 /**
- * Reads all writes after a sequence number, also those behind a gap. A crash during an open can leave two copies of a log,
- * and each copy may lack other writes. Throws as `recordsOf` does.
+ * Reads all writes with sequence numbers above `after`, even if some in between are missing. Merges duplicates, because a
+ * crash during recovery can leave two partial copies of the log. Throws as `recordsOf` does.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };

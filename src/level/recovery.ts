@@ -11,15 +11,18 @@ import { type LogFile, logFilesIn } from "./log-record.ts";
 import { readLog } from "./read-log.ts";
 import { WriteAheadLog } from "./write-ahead-log.ts";
 
-/** Returns the place in the log that the content of the store corresponds to. This log has no terms. */
+/** Returns the store's last sequence number as the Raft-style log position that a flush records. The term is always 0. */
 export function appliedOf(store: Store): Applied {
   return { index: store.sequence, term: 0 };
 }
 
-/** A log of at most this many bytes is copied instead of flushed. That takes less time than the start of the worker. */
+/**
+ * Up to this log size, `open` copies the logged writes into a new log instead of flushing them, and `close` does not
+ * flush either. Copying so little is faster than starting the worker thread.
+ */
 export const smallLogBytesMax = 256 * 1024;
 
-/** The files of a log, their size in bytes, and the writes that follow the flushed state without a gap. */
+/** A validated write-ahead log: its files, their total size, and the consecutive unflushed writes to replay. */
 export interface CheckedLog {
   readonly files: readonly LogFile[];
   readonly bytes: number;
@@ -27,9 +30,9 @@ export interface CheckedLog {
 }
 
 /**
- * Reads the log of a store that has the writes up to `flushed`, and changes nothing. Stops at the first write that is
- * missing, so a crash loses only the last writes. Throws CORRUPTION if a record proves that the missing write was durable.
- * A power cut can explain any other gap, so only paranoid checks refuse it.
+ * Reads the writes after the sequence number `flushed`, up to the first missing one. Changes no file. Throws CORRUPTION
+ * if a record shows that the missing write was synced. An unsynced write can be lost in a power cut, so the writes after
+ * it are dropped; with `paranoidChecks`, they cause CORRUPTION instead.
  */
 export function readCheckedLog(
   disk: Disk,
@@ -76,7 +79,7 @@ export function recover(env: EmbeddedEnv, folder: string, store: Store, checked:
   return log;
 }
 
-/** Writes the payloads durably. Removes the copy if that fails, so that attempts on a full disk leave no files. */
+/** Appends the payloads to a new log and syncs it. On failure, deletes that log, so that failed opens leave no files. */
 function copyInto(log: WriteAheadLog, payloads: readonly Bytes[]): void {
   try {
     for (const payload of payloads) log.append(payload);
@@ -90,8 +93,8 @@ function copyInto(log: WriteAheadLog, payloads: readonly Bytes[]): void {
 }
 
 /**
- * Removes the log durably. Its files may contain writes behind a gap. New writes get the same numbers, so these files
- * must never come back.
+ * Deletes the log files and syncs the folder. The files must not reappear after a crash: they may hold writes that
+ * recovery has dropped, whose sequence numbers will be reused.
  */
 export function removeLog(
   disk: Disk,
@@ -102,7 +105,7 @@ export function removeLog(
   disk.syncFolder(folder);
 }
 
-/** Applies the writes before the first gap, and flushes them unless the log is small. Returns the unflushed writes. */
+/** Applies the recovered writes to the store, and flushes them unless the log is small. Returns the unflushed writes. */
 function replay({ writes, bytes }: CheckedLog, store: Store): readonly Bytes[] {
   let needsFlush = bytes > smallLogBytesMax;
   for (const payload of writes) {

@@ -1,11 +1,11 @@
 import type { Clock } from "../env/clock.ts";
 
-/** Number of keys that are read or written between two turns of the event loop. They take a few ms. */
+/** Yield to the event loop after this many keys were read or written, which takes a few ms. */
 const keysPerTurn = 1000;
 
 /**
- * Gives the event loop a turn now and then. Most calls of the store are done at once, and to await them lets no timer and
- * no socket run. So a loop of such calls would stop the rest of the program.
+ * Yields to the event loop now and then. Most store calls finish synchronously, and awaiting them runs only microtasks. A
+ * loop of such calls would otherwise starve timers and sockets.
  */
 export class Turns {
   readonly #clock: Clock;
@@ -16,7 +16,10 @@ export class Turns {
     this.#clock = clock;
   }
 
-  /** Counts the keys of a call. Returns its result, or a promise of the result if it is time for a turn. */
+  /**
+   * Call after an operation on `keys` keys. Returns `result` directly, or, once `keysPerTurn` keys have added up, a
+   * promise that resolves with it after a turn of the event loop.
+   */
   after<Result>(keys: number, result: Result): Result | Promise<Result> {
     this.#keys += Math.max(1, keys);
     return this.#keys < keysPerTurn ? result : this.#afterTurn(result);

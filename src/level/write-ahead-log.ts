@@ -4,7 +4,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { type LogFile, logFileOf, writeRecord } from "./log-record.ts";
 
-/** A larger buffer, in bytes, is not kept for the next record. Otherwise one huge batch would occupy memory for ever. */
+/** The largest buffer, in bytes, that is reused for the next write. Otherwise one huge batch would hold memory for ever. */
 export const keptBufferBytesMax = 4 * 1024 * 1024;
 
 interface OpenLogFile extends LogFile {
@@ -20,7 +20,7 @@ interface OpenLogFile extends LogFile {
 export class WriteAheadLog {
   readonly #env: EmbeddedEnv;
   readonly #folder: string;
-  /** Oldest first. */
+  /** The open log files, oldest first. */
   readonly #files: OpenLogFile[] = [];
   /** The file that takes the next record. Undefined if the next record begins a new file. */
   #current: OpenLogFile | undefined;
@@ -29,7 +29,7 @@ export class WriteAheadLog {
   #synced: number;
   #areNamesSynced = true;
 
-  /** Requires a store in which all writes up to `sequence` are durable. */
+  /** Starts an empty log whose first write is `sequence + 1`. All earlier writes must already be durable in the store. */
   constructor(env: EmbeddedEnv, folder: string, sequence: number) {
     this.#env = env;
     this.#folder = folder;
@@ -37,12 +37,12 @@ export class WriteAheadLog {
     this.#synced = sequence;
   }
 
-  /** The size of all files. */
+  /** The total size of the log files. */
   get bytes(): number {
     return this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
   }
 
-  /** Appends the next write. When the call returns, the write survives the end of the process, but not a power cut. */
+  /** Appends the next write. When the call returns, the write survives a crash of the process, but not a power cut. */
   append(payload: Bytes): void {
     this.#sequence++;
     this.#current ??= this.#create();
@@ -55,7 +55,10 @@ export class WriteAheadLog {
     this.#synced = this.#sequence;
   }
 
-  /** Does the same as `sync` beside the event loop. Calls `done` once, and never before the method has returned. */
+  /**
+   * Like `sync`, but does not block while the files are synced. Calls `done` once, and never before the method has
+   * returned.
+   */
   beginSync(done: (error?: Error) => void): void {
     const sequence = this.#sequence;
     const files = this.#prepareSync();
@@ -71,7 +74,10 @@ export class WriteAheadLog {
     for (const { file } of files) file.beginSync(ended);
   }
 
-  /** Notes in the log which writes are durable. Then a reader cannot mistake damage in them for an unfinished write. */
+  /**
+   * Appends an empty record that stores the last synced sequence number. Recovery then reports damage to the synced
+   * writes as corruption, instead of dropping them as a torn tail.
+   */
   noteSynced(): void {
     const newest = this.#files.at(-1);
     if (newest !== undefined) this.#write(newest, emptyBytes);
@@ -83,8 +89,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Removes the ended files whose writes are all durable in the store. The removal needs no sync: if a file comes back,
-   * a reader skips its writes.
+   * Deletes the log files, except the current one, whose writes are all at or below the flushed `sequence`. No sync is
+   * needed: if a file reappears after a crash, recovery skips its writes.
    */
   dropUpTo(sequence: number): void {
     while (this.#files[0] !== this.#current && this.#files[0]!.lastSequence <= sequence) {
@@ -100,8 +106,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Makes the names of the files durable, and returns the files that need a sync. These include older files, because a
-   * reader stops at the first write that is missing.
+   * Syncs the folder if a log file was created, and returns all files with unsynced writes. Older files are included,
+   * because recovery stops at the first missing write.
    */
   #prepareSync(): OpenLogFile[] {
     if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);
