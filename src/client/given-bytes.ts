@@ -65,7 +65,9 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    if (view.byteLength === 0) Uint8Array.prototype.at.call(view as Uint8Array, 0);
+    // For such a view, a DataView throws in `byteLength`, and a typed array throws in `at`.
+    if (view.byteLength === 0 && !(view instanceof DataView))
+      Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {
     throw new TypeError(
       `Cannot use this view as a ${what}: its buffer has become shorter, and the bytes of the view are gone`,

@@ -25,6 +25,6 @@ export function checkI64(given: bigint | number): bigint {
   const number = typeof given === "number" && Number.isSafeInteger(given) ? BigInt(given) : given;
   if (typeof number === "bigint" && BigInt.asIntN(64, number) === number) return number;
   throw new TypeError(
-    `Cannot add ${shown(given)}: wanted a whole number from -2^53 to 2^53, or a bigint of 64 bits with its sign`,
+    `Cannot add ${shown(given)}: wanted a whole number above -2^53 and below 2^53, or a bigint of 64 bits with its sign`,
   );
 }

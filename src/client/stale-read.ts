@@ -34,7 +34,7 @@ export async function readStale<T>(
   ends: readonly ClientEnd[],
   key: KeptBytes,
   decode: (payload: ByteReader, head: AnswerHead) => T,
-  { maxAgeMs = Number.POSITIVE_INFINITY }: StaleOptions,
+  { maxAgeMs = Number.POSITIVE_INFINITY, signal }: StaleOptions,
   deadline: { leftMs(): number },
 ): Promise<Stale<T>> {
   const write = (timeoutMs: number) => (body: ByteWriter) => {
@@ -46,7 +46,7 @@ export async function readStale<T>(
   let found: string | undefined;
   for (const end of ends) {
     const timeoutMs = Math.min(attemptTimeoutMs, deadline.leftMs());
-    if (timeoutMs <= 0) break;
+    if (timeoutMs <= 0 || signal?.aborted) break;
     const result = await end.call(method.get, write(timeoutMs), timeoutMs, connectPatienceMs);
     const reply = replyOf(result, { read: decode });
     if (reply.kind === "failure") {

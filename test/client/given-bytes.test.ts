@@ -70,6 +70,10 @@ test("a buffer whose bytes were transferred is refused instead of stored as an e
   for (const given of [buffer, view]) expect(() => keepBytes("value", given)).toThrow("it is detached");
 });
 
+test("an empty DataView is an empty value", () => {
+  expect(hexOf(new DataView(new ArrayBuffer(0)))).toBe("");
+});
+
 test("a view beyond the end of its shortened buffer is refused instead of stored as an empty value", () => {
   const buffer = new ArrayBuffer(16, { maxByteLength: 32 });
   const views = [new Uint8Array(buffer, 8, 4), new Float64Array(buffer, 8), new DataView(buffer, 8)];
