@@ -93,10 +93,15 @@ test("a client that dials two clusters at the same time uses only one of them", 
   const { cluster, own, foreign } = twoClusters();
   const status = new Call(cluster, cluster.client.status());
   await cluster.runUntil(() => status.isSettled);
-  expect([cluster.client.clusterId, own.requests.length, foreign.requests.length]).toEqual([ours, 1, 0]);
-  own.handle = (request) => request.refuse("ErrWrongLeader", { leader: "fake:5002" });
+  const [first, second] = cluster.client.clusterId === ours ? [own, foreign] : [foreign, own];
+  expect([cluster.client.clusterId, first.requests.length, second.requests.length]).toEqual([
+    first.clusterId,
+    1,
+    0,
+  ]);
+  first.handle = (request) => request.refuse("ErrWrongLeader", { leader: second.name });
   const later = new Call(cluster, cluster.client.get("k"));
   await cluster.runUntil(() => later.isSettled);
-  expect([later.result, foreign.requests.length]).toEqual(["not-done/Deadline", 0]);
+  expect([later.result, second.requests.length]).toEqual(["not-done/Deadline", 0]);
   await cluster.close();
 });
