@@ -85,6 +85,8 @@ export interface KvraftLevel<Key = string, Value = string> {
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface names only inherited methods
 export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Data | Buffer, Key, Value> {
+  // biome-ignore lint/suspicious/noExplicitAny: with the inherited type, this class is not assignable to AbstractLevel
+  declare hooks: Level.AbstractDatabaseHooks<any>;
   readonly location: string;
   readonly #batch = new ReusedBatch();
   readonly #turns = new Turns(new BunClock());

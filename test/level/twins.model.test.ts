@@ -33,7 +33,7 @@ test("twins agree across flushes, compactions, and opens with other compression"
   eachSeedLater(2, async (prng) => {
     const own = new KvraftLevel<Buffer, Buffer>(temporaryFolder(), small);
     const others = references();
-    const twins = () => [own as unknown as Database, ...others].map((database) => ({ database }));
+    const twins = () => [own, ...others].map((database: Database) => ({ database }));
     await own.close();
     for (let step = 0; step < steps; ) {
       await own.open({ compression: prng.pick(["none", "prefixes", "zstd"] as const) });
@@ -63,7 +63,7 @@ test("twins agree across kills and power cuts of the simulated disk", () =>
       lost += writes.splice(survived).length;
       for (const other of others) await other.batch(writes.slice(copied).flat());
       copied = safe = survived;
-      const twins = [own as unknown as Database, ...others].map((database) => ({ database }));
+      const twins = [own, ...others].map((database) => ({ database }));
       await expectSame(twins, readAll);
       for (let read = 0; read < 15; read++) await expectSame(twins, drawRead(prng));
 
