@@ -65,8 +65,8 @@ export class BackupReader {
    * order.
    */
   *rows(): Generator<SavedRow> {
-    // In a store, user keys sort between the internal rows. The first `yield* users` exhausts the generator, so later
-    // ones yield nothing.
+    // All user rows belong at one point among the internal rows, by key prefix. They are yielded only once, because the
+    // first `yield* users` exhausts the generator.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -20,7 +20,8 @@ const chunkBytesMax = 1024 * 1024;
  */
 const revisionsAhead = 2 ** 32;
 /**
- * A restore advances the backup's lease clock by this many ms, so that new client sessions start later than all old ones.
+ * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize client sessions of
+ * the old one by their earlier start time, and refuse them.
  */
 const clockAheadMs = bornAheadMsMax + 1;
 

@@ -111,7 +111,8 @@ export interface Limits {
 
 /**
  * Limits how many old revisions of the database stay readable. The strictest limit wins, and the leader's settings apply to
- * the whole cluster. Exempt are the last minute of changes and, for a limited time, revisions that clients are reading.
+ * the whole cluster. The last minute of changes is always kept. Revisions that clients are still reading are kept for a
+ * limited extra time.
  */
 export interface History {
   /** The maximum number of old revisions to keep. Each change to the database has a revision. */

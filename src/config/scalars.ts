@@ -19,8 +19,8 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // Flags and environment variables are always strings, so convert their digits to a number. They are recognized by
-    // `line`, which holds their name instead of a line number.
+    // A value from a flag or environment variable is a string, so convert it to a number. For such a value, `line` is the
+    // name of the flag or variable instead of a line number.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)

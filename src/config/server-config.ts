@@ -150,8 +150,8 @@ function readTimings(from: Mapping): Timings | undefined {
 }
 
 /**
- * Checks two settings that depend on each other: `value` must be at least `bound + margin`. Otherwise records a problem
- * with the line of `key`, or with the line of `boundKey` when `key` has its default value.
+ * Validates one duration setting against another: records an error unless `value` >= `bound` + `margin`. `key` and
+ * `boundKey` are their names. The error points to where `key` is set, or else to `boundKey`.
  */
 function relate(
   from: Mapping,

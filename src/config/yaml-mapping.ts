@@ -65,7 +65,7 @@ export class Problems {
   }
 }
 
-/** A value from the file, a flag or a variable. `line` says which of these it comes from. */
+/** A configuration value and where it was set, for error messages: a line of the file, a flag or an environment variable. */
 export interface Located {
   /** A string, number, boolean or null. Undefined for a mapping or a list. */
   readonly scalar: unknown;
@@ -76,8 +76,8 @@ export interface Located {
   readonly key: string;
   readonly node: Node | null;
   /**
-   * For a list item, the YAML document that it came from: the file, or a variable such as KVRAFT_SERVERS. Absent for other
-   * values, which use the document of their parent mapping.
+   * Set only for list items: the YAML document that contains the list. This may differ from the configuration file, because
+   * an environment variable such as KVRAFT_SERVERS can supply a list.
    */
   readonly source?: Source;
 }
@@ -180,8 +180,8 @@ export class Mapping {
   }
 
   /**
-   * Returns the value of the key as a mapping. When the key is absent, returns an empty mapping. When the value is
-   * something else, records a problem and returns an empty mapping, too.
+   * Returns the nested mapping under `key`, or an empty one if the key is absent. A value of another type is recorded in
+   * `problems`, and gives an empty mapping, too.
    */
   mapping(key: string): Mapping {
     const located = this.#ofFile(key);
@@ -195,8 +195,8 @@ export class Mapping {
   }
 
   /**
-   * Returns the items of the list that is the value of the key. When the key is absent or its value is not a list,
-   * records a problem and returns undefined.
+   * Returns the items of the list under `key`. If there is no list, adds an error to `problems` and returns undefined.
+   * `wanted` describes the expected value in that error.
    */
   list(key: string, wanted: string): Located[] | undefined {
     const located = this.get(key);
@@ -211,7 +211,7 @@ export class Mapping {
     return undefined;
   }
 
-  /** Returns the value as a mapping. Returns undefined and records a problem when it is something else. */
+  /** Wraps `located` in a `Mapping`. If it is not a YAML mapping, adds an error to `problems` and returns undefined. */
   asMapping(located: Located, wanted: string): Mapping | undefined {
     const { source = this.#source } = located;
     if (isMap(located.node)) return new Mapping(source, located.node, located.key, located.line);
@@ -273,11 +273,11 @@ export class Mapping {
   }
 }
 
-/** A YAML text (the file, or the text of a flag or variable) with everything that is needed to read its nodes. */
+/** A parsed YAML document: the configuration file, or the value of a command-line flag or environment variable. */
 interface Source {
   /**
-   * The YAML nodes that have an anchor (`&name`), by the name of the anchor. Several nodes may have the same anchor.
-   * They are in the order of the file, and an alias stands for the last one before it.
+   * Maps each YAML anchor name (`&name`) to the values that define it, in file order. A name may be defined several times;
+   * an alias (`*name`) refers to the last definition before it.
    */
   readonly anchored: ReadonlyMap<string, readonly Node[]>;
   readonly lines: LineCounter;
@@ -287,12 +287,13 @@ interface Source {
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * The location that errors cite for this document's values: the name of its flag or variable, or `noFile`. Undefined for
-   * a file, whose errors cite line numbers.
+   * What error messages show instead of a line number: the name of the flag or environment variable that held this YAML, or
+   * `noFile`. Undefined if the YAML came from the configuration file.
    */
   readonly place: Place | undefined;
   /**
-   * The top YAML node of the text of a flag or variable, or null when the text is not valid YAML. Undefined for a file.
+   * The result of parsing a flag or environment variable as YAML, for example the list in KVRAFT_SERVERS. Null if parsing
+   * failed. Not set for the configuration file.
    */
   readonly root?: unknown;
 }

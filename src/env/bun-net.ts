@@ -60,7 +60,7 @@ function adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler
   new BunSocket(raw).opened(opened);
 }
 
-/** Returns the socket of Bun inside a socket of node:net. The types of node:net do not mention it. */
+/** Returns the native Bun socket that a node:net socket wraps. It is in the undocumented field `_handle`. */
 function rawSocketOf(
   attempt: NodeSocket,
 ): RawSocket<BunSocket> & { reload(to: { socket: RawHandler<BunSocket> }): void } {

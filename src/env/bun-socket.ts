@@ -20,7 +20,7 @@ export class BunSocket implements Socket {
   /** Whether `terminate` was called. After that the handler gets only `closed`. */
   #isTerminated = false;
   /**
-   * True while a method of `#raw` is running. If Bun closes the connection during that call, the handler's `closed` is
+   * True during a call into the native socket (`#raw`). If the connection closes during that call, the `closed` callback is
    * deferred to a later turn of the event loop, to avoid reentrancy.
    */
   #isInside = false;

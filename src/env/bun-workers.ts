@@ -47,7 +47,10 @@ const workerNice = 5;
 /** A worker sleeps between two steps of non-urgent work, to leave CPU time for clients. This caps the sleep, in ms. */
 const restMsMax = 50;
 
-/** The polling interval (ms) of `wait` while a worker has posted a message but not yet incremented the shared counter. */
+/**
+ * A worker posts a message first, and then increments a shared message counter. If `wait` runs between these two steps, it
+ * sleeps for this many ms instead of spinning.
+ */
 const countedMs = 0.1;
 /** A worker forces a garbage collection each time it has worked for this many ms. One collection takes a few ms. */
 const collectEveryMs = 50;
@@ -225,8 +228,8 @@ class Server {
   }
 
   /**
-   * Calls the service's `work` once, and then handles the messages that arrived meanwhile. After non-urgent ("gentle") work
-   * it first sleeps for as long as the work took, up to `restMsMax`, or until a message arrives.
+   * Runs one time slice of background work, and then handles the messages that have arrived. Non-urgent work is throttled:
+   * the thread sleeps for as long as it has worked, at most `restMsMax`. A new message wakes it early.
    */
   #slice(): WorkerPace {
     const beganMs = performance.now();

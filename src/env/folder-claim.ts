@@ -1,9 +1,9 @@
 /**
- * A second lock for the folder of an embedded database. The system releases the lock of a file (file-lock.ts) when the
- * process closes any descriptor of this file. A program does that by accident, for example when it copies the folder.
+ * A second lock for the folder of an embedded database. The file lock (file-lock.ts) alone is fragile: the OS releases it
+ * when the process closes any descriptor of that file, for example while the application copies the folder.
  *
- * So the program also listens on an abstract socket of Linux, whose name contains the identity of the folder. Such a socket
- * has no file, and ends with its thread. Only processes in the same network namespace see it, so both locks are needed.
+ * The second lock is a Linux abstract socket, named after the folder's device and inode. It has no file, and is released
+ * when its thread exits. It excludes only processes in the same network namespace, so both locks are needed.
  */
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
@@ -11,7 +11,7 @@ import { BunDisk } from "./bun-disk.ts";
 import type { DiskLock } from "./disk.ts";
 import { codeOf } from "./error-code.ts";
 
-/** The real disk, on which the lock of a file also claims the folder of the file. */
+/** A `BunDisk` whose `lock` takes a second lock on Linux: it binds an abstract socket that is named after the folder. */
 export class ClaimingDisk extends BunDisk {
   override lock(path: string): DiskLock | undefined {
     const lock = super.lock(path);
@@ -31,7 +31,8 @@ export class ClaimingDisk extends BunDisk {
         },
       };
     } catch (error) {
-      // A sandbox may forbid sockets. The lock of the file still works there.
+      // Only EADDRINUSE means that the folder is in use. On other errors (a sandbox may forbid sockets), rely on the file
+      // lock.
       if (codeOf(error) !== "EADDRINUSE") return lock;
       lock.release();
       return undefined;
@@ -39,5 +40,5 @@ export class ClaimingDisk extends BunDisk {
   }
 }
 
-/** Keeps the garbage collector from closing the sockets. */
+/** The sockets that serve as folder locks. They are referenced here so that the garbage collector does not close them. */
 const heldClaims = new Set<object>();

@@ -15,7 +15,7 @@ export class NodeSocket implements Socket {
   readonly remote: string;
   readonly #raw: RawSocket;
   #handler: SocketHandler | undefined;
-  /** Whether `write` has refused bytes, so that the handler waits for `drain`. */
+  /** True after a partial `write`, until the handler's `drain` callback is called. */
   #owesDrain = false;
 
   constructor(raw: RawSocket) {

@@ -1,4 +1,4 @@
-/** A table, which is one file of the store. The file may be closed at any time, and the next read opens it again. */
+/** A table file that `OpenTables` may close at any time to free a file descriptor. The next read reopens it. */
 export interface Closable {
   /** When this table was last used, as a sequence number. `OpenTables` closes the table with the lowest one first. */
   lastUse: number;
@@ -64,7 +64,7 @@ export class OpenTables {
 
 /** The largest number of table files that one thread keeps open. LevelDB has the same default. */
 const openTablesMax = 1000;
-/** File descriptors set aside for connections and other files before the share for table files is computed. */
+/** File descriptors reserved for connections and other files. Table files get a share of the remaining ones. */
 const otherDescriptors = 152;
 const openTablesMin = 8;
 

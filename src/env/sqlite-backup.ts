@@ -36,7 +36,7 @@ const schema = [
     "count INTEGER NOT NULL) WITHOUT ROWID",
   "CREATE TABLE backup (name TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID",
 ];
-/** Optional SQL tables. They are created only when needed, so that older kvraft versions can read the other backups. */
+/** The SQL tables for leases and TTLs. A backup that needs neither omits them, so that older releases can still read it. */
 const laterSchema = [
   "CREATE TABLE lifetimes (key BLOB PRIMARY KEY, lease TEXT, expires INTEGER) WITHOUT ROWID",
   "CREATE TABLE state (key BLOB PRIMARY KEY, value BLOB NOT NULL) WITHOUT ROWID",
@@ -74,8 +74,8 @@ export class SqliteBackupWriter {
   #insert: Statement | undefined;
   #laterInserts: { readonly lifetime: Statement; readonly other: Statement } | undefined;
   /**
-   * The descriptor for syncs. It is opened before the first write, because a descriptor that is opened later may not
-   * report an earlier failed write.
+   * The file descriptor used to sync the backup. It is opened before SQLite's first write, because a sync may not report
+   * write errors that happened before its descriptor was opened.
    */
   #descriptor: number | undefined;
   /** Whether this process has locked the backup's `.part` file. The lock keeps other backups from deleting it. */
@@ -435,8 +435,7 @@ function openIfThere(path: string): number | undefined {
 function tryToLock(database: Database): "locked" | "taken" | "damaged" {
   try {
     database.run(lockPatience);
-    // Keep the journal in memory. Another process that starts at the same moment would find a journal on disk, and
-    // throw EXISTS.
+    // Create no journal file: a concurrent backup to the same path would see it and fail with EXISTS.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("BEGIN EXCLUSIVE");
     return "locked";

@@ -57,7 +57,10 @@ export class SqliteBlocks {
     }
   }
 
-  /** Opens a table file, or throws. With `isDamaged`, which `salvage` sets, it reads neither the header nor the B-tree. */
+  /**
+   * Opens a table file, or throws. `isDamaged` skips reading its header and B-tree, so that a repair can open a damaged
+   * file.
+   */
   constructor(path: string, isDamaged = false) {
     this.#descriptor = openSync(path, "r");
     try {
@@ -199,7 +202,7 @@ export class SqliteBlocks {
     throw new DecodeError("its tree has too many levels");
   }
 
-  /** Adds the children of an inner page to `below`. `last` is the number of the last block that they contain. */
+  /** Appends the child pages of an interior B-tree page to `below`. `last` is the highest block number under `page`. */
   #readInner(page: Bytes, last: number, below: Leaves): void {
     const cells = readU16(page, 3);
     if (page[0] !== innerPage || innerHeaderBytes + 2 * cells > pageBytes)
@@ -231,7 +234,9 @@ interface Leaves {
   readonly lastBlocks: number[];
 }
 
-/** A sentinel for the last block number of a rightmost page, because SQLite's B-tree stores no upper bound for it. */
+/**
+ * Stands for "no upper limit" on the block numbers in the rightmost page of a B-tree level. SQLite stores no limit for it.
+ */
 const noLastBlock = 0xffff_ffff;
 
 /** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */

@@ -60,7 +60,7 @@ export class SqliteTables implements Tables {
   }
 }
 
-/** Calls `make`. If the system has no free descriptor, closes some files and tries once more. */
+/** Runs `make`, which opens a file. If file descriptors have run out, closes some cached table files and retries once. */
 function withRoom<Made>(open: OpenTables, make: () => Made): Made {
   try {
     return make();
@@ -90,8 +90,8 @@ class SqliteTableBuilder implements TableBuilder {
   #database: Database | undefined;
   #insert: Statement | undefined;
   /**
-   * The descriptor for syncs. It is opened before the first write, because a descriptor that is opened later may not
-   * report an earlier failed write.
+   * The file descriptor used to sync the table file. It is opened before SQLite's first write, because a sync may not
+   * report write errors that happened before its descriptor was opened.
    */
   #descriptor: number | undefined;
   #blocks = 0;

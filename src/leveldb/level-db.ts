@@ -65,7 +65,7 @@ export class LevelDB {
   readonly #readers = new Set<{ close(): void }>();
   #memtable: Memtable;
   #sequence: number;
-  /** The highest floor set by `raiseHistoryFloor` since the store was opened. It may not be in MANIFEST yet. */
+  /** The oldest readable sequence number, as set by `raiseHistoryFloor` since the open. It may not be in MANIFEST yet. */
   #raisedFloor = 0;
   #stalls = 0;
   #pausedAtBytes = 0;
@@ -385,9 +385,9 @@ export class LevelDB {
   }
 
   /**
-   * Starts a scan that reads the on-disk state in chunks, for another store to install. Unflushed writes are left out.
-   * Without `withHistory`, so are the rows that match the option `dropped`. The caller must `close` the scan to release
-   * its files.
+   * Starts a scan that reads the on-disk state in chunks, for another store to install. Unflushed writes are left out. Rows
+   * with the key prefix `LevelDBOptions.dropped` are included only with `withHistory`. The caller must `close` the scan to
+   * release its files.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();

@@ -45,7 +45,7 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   readonly isTombstone: boolean;
   /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
   readonly isComplete: boolean;
-  /** The sequence number of the first put that `count` includes; 0 for a tombstone. */
+  /** The sequence number of the earliest put of the key that this record knows of; 0 for a tombstone. */
   readonly created: number;
   /**
    * Number of versions since `created`, including this one. Puts with the same sequence number are one version. 0 for a

@@ -13,7 +13,7 @@ export interface Finding {
   readonly block?: number;
   /** The number of the last block, if several blocks in a row are damaged. Then `block` is the first one. */
   readonly lastBlock?: number;
-  /** The key of the damaged record, for a message: text in quotes, or hexadecimal digits after `0x`. */
+  /** The key of the damaged record in printable form: quoted text, or hexadecimal with the prefix `0x`. */
   readonly key?: string;
   readonly found: string;
   readonly wanted: string;

@@ -63,8 +63,8 @@ export class Configurations {
   }
 
   /**
-   * Replaces all configurations up to `index` with the configuration of a snapshot. Later configurations stay only if
-   * the log has kept its entries after the snapshot (`logGoesOn`).
+   * Adopts the `configuration` of an installed snapshot that ends at `index`. Configurations after `index` are kept only if
+   * `logGoesOn`, which means that the snapshot did not discard the log.
    */
   installSnapshot(index: Index, configuration: Configuration, logGoesOn: boolean): void {
     const later = logGoesOn ? this.#stack.filter((logged) => logged.index > index) : [];

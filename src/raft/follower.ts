@@ -16,7 +16,7 @@ type Answer = Pick<AppendEntriesReply, "accepted" | "index" | "hint">;
 export class Follower {
   readonly #log: RaftLog;
   readonly #onAppended: (entries: readonly Entry[]) => void;
-  /** How far this log is known to match the leader's: up to `index`, for the leader of `term`. May not be durable yet. */
+  /** The last log index that this node has accepted from a leader, and that leader's term. May not be durable yet. */
   #accepted: EntryId = { term: 0, index: 0 };
 
   /**

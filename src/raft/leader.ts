@@ -69,10 +69,7 @@ export class Leader {
     return this.#progress;
   }
 
-  /**
-   * The number of the last read round that has begun. In a read round the leader sends a heartbeat to every member, and
-   * the answers of a quorum confirm the waiting reads.
-   */
+  /** The sequence number that heartbeats currently carry. A read is confirmed when a quorum echoes it (read-rounds.ts). */
   get readContext(): number {
     return this.#reads.context;
   }
@@ -141,9 +138,9 @@ export class Leader {
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
     for (const [to, { match }] of this.#progress) {
-      // A follower whose log ends before `commit` reports that its disk has lost entries. To rule out a false alarm, send
-      // no more than the follower has acknowledged (`match`). Send 0 until an entry of this term is committed, because only
-      // that proves that a quorum shares this leader's log.
+      // A follower takes a `commit` beyond the end of its log as proof that its disk has lost entries. To avoid a false
+      // alarm, cap `commit` at what the follower has acknowledged (`match`). Send 0 until an entry of this term is
+      // committed, because only that proves that a quorum shares this leader's log.
       const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
       this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
     }

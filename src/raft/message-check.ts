@@ -18,10 +18,7 @@ export interface Receiver {
   readonly log: RaftLog;
   /** The last index that this node has accepted from the leader of `term`. 0 if it has accepted nothing. */
   readonly acceptedIndex: Index;
-  /**
-   * The number of the last read round that this node has begun as the leader. 0 when this node does not lead. In a read
-   * round the leader sends a heartbeat to every member, to confirm that it still leads.
-   */
+  /** The latest `Heartbeat.context` that this node has sent as the leader, or 0 if it does not lead. */
   readonly readContext: number;
 }
 

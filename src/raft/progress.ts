@@ -28,11 +28,10 @@ export class Progress {
    * check.
    */
   isActive = true;
-  /** The value that `isActive` had just before the last quorum check. The check itself sets `isActive` to false. */
+  /** Whether the follower replied in the previous interval of `Leader.checkQuorum`. `isActive` covers the current one. */
   wasActive = true;
   /**
-   * The number of the last read round that this follower has answered. In a read round the leader sends a heartbeat to
-   * every member, and the answers of a quorum confirm the waiting reads.
+   * The highest heartbeat number (`Heartbeat.context`) that this follower has echoed. Used to confirm linearizable reads.
    */
   confirmedContext = 0;
   /** The last index and the size of each message with entries that is not acknowledged yet, oldest first. */

@@ -24,7 +24,7 @@ export class RaftLog {
    * log begins after this entry, and all entries on disk are ignored.
    */
   #start: EntryId | undefined;
-  /** True while the disk write that resets the log to begin after a snapshot (`#start`) is in flight. */
+  /** True while a disk write is in flight that empties the log because a snapshot has replaced it. */
   #isStarting = false;
 
   /**
@@ -212,8 +212,8 @@ export class RaftLog {
       if (entry.index !== this.#durable + 1 || !this.has(entry)) break;
       this.#durable = entry.index;
     }
-    // Free the durable entries in memory, except those queued for the next write. The disk may still end with truncated
-    // entries, and the queued ones must mask them until that write removes them.
+    // Drop entries from memory once they are durable. Keep those queued for the next write: until that write, the disk may
+    // hold outdated entries at their indexes.
     const kept = Math.min(this.#durable + 1, this.#unwritten);
     if (kept > this.#offset) {
       this.#front.splice(0, kept - this.#offset);

@@ -76,7 +76,7 @@ export class Raft {
     this.#log = new RaftLog(options.log, options.hardState.commit, options.applied);
     this.#stalls = new Stalls(options, this.#log, this.#write);
     this.#follower = new Follower(this.#log, (entries) => this.#adoptConfigurations(entries));
-    // A crash while a snapshot was installed can leave the stored term below the snapshot's term. Catch up with it.
+    // After a crash during a snapshot install, the stored term may be below the snapshot's term. Raise it to that term.
     if (this.#log.isEmpty) this.#reachTerm(this.#log.last.term);
     assert(this.#log.last.term <= this.#term, "the log holds no entry of a later term");
     for (const index of options.log.configurations)
@@ -84,7 +84,7 @@ export class Raft {
     this.#configurations.commitTo(this.#log.commit);
   }
 
-  // ---- input ----
+  // ---- Input: ticks, messages and requests that the caller passes in ----
 
   /** Advances time by one tick. Pass all received messages to `step` first, or an election may start needlessly. */
   tick(): void {
@@ -207,7 +207,7 @@ export class Raft {
     this.#leadership?.reportUnreachable(id);
   }
 
-  // ---- output ----
+  // ---- Output: messages to send, writes to store, entries to apply, and status ----
 
   /** Returns the messages to send now. Call it during a write too, so that a slow disk does not stop the heartbeats. */
   takeMessages(): readonly Message[] {
@@ -230,7 +230,7 @@ export class Raft {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
-      // A term has one leader, which only appends. So entries that were accepted in this term are still in the log.
+      // The entries that this reply acknowledges cannot have been truncated meanwhile, because the term has not changed.
       if (message.kind === "append-entries-reply")
         assert(message.index <= this.#log.durable, "what was accepted is durable when its write is done");
       if (message.to === this.#options.id) this.#dispatch(message);
@@ -310,7 +310,7 @@ export class Raft {
     return this.#log.slice(from, this.#log.lastIndex + 1, bytesMax);
   }
 
-  // ---- time ----
+  // ---- The leader's periodic work: quorum check and heartbeats ----
 
   #tickLeader(leadership: Leader): void {
     const { electionTicksMin, heartbeatTicks } = this.#options;
@@ -327,7 +327,7 @@ export class Raft {
     leadership.broadcastHeartbeat();
   }
 
-  // ---- roles ----
+  // ---- Changing between follower, candidate and leader ----
 
   #becomeFollower(term: Term, leader: NodeId | undefined, why: string): void {
     this.#trace("follower", term, why);
@@ -407,7 +407,7 @@ export class Raft {
     return entry;
   }
 
-  // ---- messages ----
+  // ---- Handlers for incoming Raft messages ----
 
   /** Handles a message of a later term. Returns whether the caller must still process the message. */
   #adoptTerm(message: Message): boolean {
@@ -420,7 +420,7 @@ export class Raft {
       }
     }
     if (message.kind === "request-vote-reply" && message.preVote && message.granted) {
-      // A granted pre-vote carries the term of the planned campaign. This node enters that term only when it campaigns.
+      // Count a granted pre-vote, but do not adopt its term: that is the term of an election that has not begun yet.
       if (this.#role === "pre-candidate" && message.term === this.#term + 1)
         this.#countVote(message.from, true, true);
       return false;
@@ -475,7 +475,7 @@ export class Raft {
     }
   }
 
-  /** Answers whether this node would vote for the sender in the term that the message names. */
+  /** Replies to a pre-vote request: whether this node would vote for the sender in `message.term`. */
   #answerPreVote(message: RequestVote): void {
     const hasJustBegun = this.#role === "pre-candidate" && this.#timer.elapsed < this.#options.heartbeatTicks;
     const goesFirst = hasJustBegun && hasPriority({ from: this.#options.id, last: this.#log.last }, message);
@@ -488,7 +488,7 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // The sender has lost the leader too and has an older log, so it would now grant this node a pre-vote. Ask again.
+    // The sender is leaderless too, and its log is behind, so it would vote for this node. Retry our own pre-vote now.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 
@@ -505,7 +505,7 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // Ignore a pre-vote granted in an old campaign. A current one carries a later term and is handled by `#adoptTerm`.
+    // A granted pre-vote that gets here is stale: current ones have a higher term, and `#adoptTerm` handles them.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -575,7 +575,7 @@ export class Raft {
     this.#becomeFollower(this.#term, undefined, "it is no voter any more");
   }
 
-  // ---- outbox ----
+  // ---- Sending Raft messages ----
 
   #to(to: NodeId): { from: NodeId; to: NodeId; term: Term } {
     return { from: this.#options.id, to, term: this.#term };

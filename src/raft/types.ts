@@ -152,8 +152,8 @@ export interface HeartbeatReply extends Envelope {
   /** The follower's wall clock, in ms since 1970. Raft ignores it; replica/cluster-time.ts sets and reads it. */
   timeMs?: number;
   /**
-   * The oldest database revision that the follower's clients are reading. It holds back history compaction on the leader.
-   * Raft ignores it.
+   * The oldest database revision that the follower's clients are still reading. The leader delays compacting that revision.
+   * The Raft core ignores this field.
    */
   revisionInUse?: number;
 }

@@ -81,7 +81,10 @@ export class BatchReader {
     return true;
   }
 
-  /** Buffers `length` bytes from file position `offset`, or fewer at the end. Returns where they start in `#chunk`. */
+  /**
+   * Makes sure that `#chunk` holds `length` bytes of the file from `offset` on (fewer at the end of the file). Returns
+   * their position in `#chunk`.
+   */
   #load(offset: number, length: number): number {
     const wanted = Math.min(length, this.#limit - offset);
     const at = offset - this.#chunkOffset;

@@ -174,7 +174,7 @@ class Check {
     };
   }
 
-  /** Returns whether a segment without a readable header stands between these two segments. */
+  /** Whether a segment file with an unreadable header lies between `before` and `after` in the log. */
   #isBroken(before: StoredSegment | undefined, after: StoredSegment | undefined): boolean {
     const from = before?.header.firstBatch ?? 0;
     const to = after?.header.firstBatch ?? Number.MAX_SAFE_INTEGER;
@@ -231,7 +231,10 @@ class Check {
     });
   }
 
-  /** Checks batches `first` to `lastNumber`, and stops at an unreadable one. Returns the number of the next unread batch. */
+  /**
+   * Checks the numbering, checksum chain and records of the batches numbered `first` to `lastNumber`. Stops early at an
+   * unreadable batch. Returns the batch number that is expected next.
+   */
   #batches(path: string, reader: BatchReader, first: number, lastNumber: number): number {
     let number = first;
     let link: number | undefined;

@@ -39,7 +39,7 @@ type Done = (error?: Error) => void;
 /** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
 interface Save extends SavedState {
   readonly done: Done;
-  /** The durable batches of this save. `entriesEnd` is the position in `entries` after the last entry of a batch. */
+  /** The batches of this save that are already synced: the file position of each, and its exclusive end in `entries`. */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
@@ -354,8 +354,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns the position in `entries` after the last entry of the next batch. If entries are left, the batch gets at
-   * least one, even if this entry alone is larger than `batchBytesMax`.
+   * Chooses the entries for the next batch of `save`, and returns their exclusive end in `save.entries`. A batch takes
+   * entries up to `batchBytesMax`, or a single larger one.
    */
   #partEnd(save: Save): number {
     const { entries, written } = save;
@@ -426,8 +426,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Records the file position of a durable batch in `#map`; the caller must then append the batch's entries to `#map`.
-   * Returns the segments that the batch made obsolete, for the caller to delete.
+   * Adds a synced batch to the log's in-memory index (`#map`). The caller must add the batch's entries next. Returns the
+   * segments that the batch made obsolete, for the caller to delete.
    */
   #showBatch({ segment, begins, offset, limit }: BatchPlace): StoredSegment[] {
     this.#lastBatch = this.#writer.lastBatch;

@@ -172,7 +172,7 @@ export class LogScan {
     }
   }
 
-  /** Initializes the scan from the header of the oldest segment, which records the state that any deleted segments left. */
+  /** Takes the scan's initial batch number, checksum and hard state from the header of the oldest remaining segment. */
   #startFrom(header: SegmentHeader): void {
     this.#number = header.afterBatch;
     this.#link = header.link;

@@ -49,10 +49,7 @@ export class StoredSegment {
     this.#markOffsets.push(offset);
   }
 
-  /**
-   * Returns an offset where a search for the entry `index` can start. A batch begins there, and its first entry is the
-   * entry `index` or an earlier one.
-   */
+  /** Returns the file offset from which to scan for log entry `index`: the start of its batch, or of an earlier one. */
   offsetBefore(index: Index): number {
     let low = 0;
     let high = this.#markIndexes.length - 1;

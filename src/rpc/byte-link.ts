@@ -39,10 +39,10 @@ export const endedByPeer: Closing = { cause: "ended", text: "the other side has 
  */
 export interface LinkOwner {
   /**
-   * Reads bytes that have arrived. The owner may keep `bytes`. A message may be spread over several calls.
+   * Called with received bytes, which the implementation may keep. A message may span several calls.
    *
-   * Returns the unread rest of `bytes`, which is usually empty. An owner leaves a rest only when `ByteLink.mayReadOn`
-   * returned false. It gets the rest again in a later turn of the event loop.
+   * Returns the bytes that it has not processed; they are passed in again in a later turn of the event loop. The result
+   * must be empty unless `ByteLink.mayReadOn` has returned false.
    */
   read(bytes: Bytes): Bytes;
   /** Bytes of memory that the owner holds for a message that has not arrived completely. */
@@ -64,10 +64,9 @@ export interface LinkOwner {
 
 export interface LinkOptions {
   /**
-   * - `accepted`: the peer has connected to this node. When too much output waits for the peer, the connection is
-   *   dropped. When the peer has ended its side, answers to its last requests are still sent.
-   * - `dialled`: this process has connected to the peer. When too much output waits, `begin` returns undefined. When
-   *   the peer has ended its side, the connection closes at once, because no answer can arrive.
+   * Which side opened the connection:
+   * - `accepted` (incoming): a full output buffer drops the connection. After the peer's EOF, replies are still sent.
+   * - `dialled` (outgoing): a full output buffer makes `begin` return undefined. The peer's EOF closes the connection.
    */
   readonly side: "accepted" | "dialled";
   readonly outputBytesMax?: number;
@@ -126,7 +125,7 @@ export class ByteLink implements SocketHandler {
   /** The total number of bytes written to the socket. */
   #takenBytes = 0;
 
-  /** Bytes of memory that requests take until they are answered. See `hold`. */
+  /** The memory used by this connection's unanswered requests, in bytes, as reported through `hold`. */
   #requestBytes = 0;
   /** The memory budget that this connection shares with others. Undefined until `countIn` is called. */
   #held: HeldBytes | undefined = undefined;
@@ -135,10 +134,7 @@ export class ByteLink implements SocketHandler {
 
   /** Limits how much input is read in one turn of the event loop. Undefined: everything is read as it arrives. */
   #turns: ReadTurns | undefined = undefined;
-  /**
-   * The part of the last input chunk that `LinkOwner.read` left for later. It was already charged to the read budget,
-   * `#turns`.
-   */
+  /** The remainder of a partly processed input chunk. It is not charged to the read budget (`#turns`) a second time. */
   #rest: Bytes = emptyBytes;
   /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
   #unread: Bytes[] = [];
@@ -174,7 +170,7 @@ export class ByteLink implements SocketHandler {
     return this.#isPeerEnded;
   }
 
-  // ---- output ----
+  // ---- Buffering and sending output ----
 
   /** The number of output bytes that have not been written to the socket yet. */
   get queuedBytes(): number {
@@ -221,13 +217,13 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Completes the message started by `begin`; the next `flush` sends it. `isAnswer`: it is a reply, so one request fewer
-   * is open.
+   * Completes the message started by `begin`; the next `flush` sends it. Set `isAnswer` for a reply, to decrement
+   * `openRequests`.
    */
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // `flush` normally charges new output to the memory budget, but it does nothing while the socket is full.
+    // Update the memory accounting here if the socket's send buffer is full, because `flush` does not do it then.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -274,7 +270,7 @@ export class ByteLink implements SocketHandler {
     return this.#takenBytes > offset;
   }
 
-  // ---- requests, memory and silence ----
+  // ---- Tracking unanswered requests, memory use, and whether the peer is alive ----
 
   /** How many requests have arrived and have no answer yet. */
   get openRequests(): number {
@@ -336,7 +332,7 @@ export class ByteLink implements SocketHandler {
     this.#hasHeard = true;
   }
 
-  // ---- input ----
+  // ---- Reading input, with backpressure ----
 
   /**
    * Whether the owner may read more in this turn of the event loop. Ask after every few messages. When the answer is
@@ -401,8 +397,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Keeps the input for the next turn of the event loop, or until requests are answered. Pauses the socket when much input
-   * waits.
+   * Postpones the buffered input until a later turn of the event loop, or until earlier requests are answered. Pauses the
+   * socket if the input buffer is full.
    */
   #wait(): void {
     const unreadBytes = this.#rest.length + this.#unreadBytes;
@@ -414,7 +410,7 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // A closing connection sends no more replies, so its input must not wait for them.
+    // Apply backpressure only while open. A closing connection answers no more requests, so reading might never resume.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
@@ -426,7 +422,7 @@ export class ByteLink implements SocketHandler {
     if (this.#isHeldBack) this.#wait();
   }
 
-  // ---- closing ----
+  // ---- Closing the connection, and callbacks from the socket ----
 
   /**
    * Closes gracefully: sends the queued output, shuts down writing, and waits for the peer to close. Aborts after
@@ -473,7 +469,7 @@ export class ByteLink implements SocketHandler {
    */
   ended(): void {
     this.#isPeerEnded = true;
-    // `readMore` calls this again after it has read the input that arrived before the end.
+    // Handle the EOF only after all buffered input. `readMore` calls `ended` again at that point.
     if (!this.isOpen || this.isInputWaiting) return;
     this.#owner.ended?.();
     if (!this.isOpen) return;
@@ -565,7 +561,7 @@ export class ByteLink implements SocketHandler {
 
 const initialBytes = 1024;
 
-/** Returns an empty writer: the same one, unless it has grown large. */
+/** Clears an output buffer for reuse. Returns a new, small one instead if it has grown large, to free the memory. */
 function reset(writer: ByteWriter): ByteWriter {
   if (writer.length > outputKeptBytesMax) return new ByteWriter(initialBytes);
   writer.clear();

@@ -88,8 +88,8 @@ export class ClientEnd {
   #connection: Connection<undefined> | undefined = undefined;
   #reply: HelloReply | undefined = undefined;
   /**
-   * `#attempt` is the running dial, and `#redial` is the timer for the next one. At most one of them is set. Both are
-   * undefined while there is a connection that answers.
+   * `#attempt` is the connection attempt in progress, and `#redial` the timer for the next one. At most one is set, and
+   * neither while the connection is healthy.
    */
   #attempt: { cancel(): void } | undefined = undefined;
   #redial: Timer | undefined = undefined;
@@ -132,7 +132,7 @@ export class ClientEnd {
     return this.#hello.clusterId;
   }
 
-  /** Whether this ClientEnd belongs to a client already, or was closed. Then no other client may use it. */
+  /** True if a client already owns this `ClientEnd`, or if it was closed. It cannot be given to another client then. */
   get isUsed(): boolean {
     return this.#cluster !== undefined || this.#closed !== undefined;
   }
@@ -274,8 +274,8 @@ export class ClientEnd {
   }
 
   /**
-   * Fails all calls that wait, sends the queue, and resolves when the connection is closed. Later calls fail with the
-   * reason `closed`. A second call of this method returns the same promise.
+   * Fails all pending calls, sends the buffered output, and resolves when the connection is closed. Later calls fail with
+   * the reason `closed`. Calling `close` again returns the same promise.
    */
   close(): Promise<void> {
     if (this.#closed !== undefined) return this.#closed.promise;
@@ -420,7 +420,7 @@ export class ClientEnd {
     this.#attempt = undefined;
   }
 
-  /** Gets the events of a connection after the server has accepted the hello, the first message. */
+  /** The callbacks for an established connection. They handle replies, messages from the server, and disconnects. */
   readonly #owner: ConnectionOwner<undefined> = {
     frame: (_, frame) => {
       if (frame.kind === frameKind.reply) this.#answered(frame);
@@ -453,7 +453,7 @@ export class ClientEnd {
   }
 
   /**
-   * Connects again without a wait. The outcome shows whether the peer's process has ended, or only the connection was reset.
+   * Reconnects without backoff. The result reveals whether the peer's process has exited or only the connection was reset.
    */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;

@@ -149,7 +149,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** Sends the queued output and closes the connection gracefully. See `ByteLink.close`. */
   close(text: string, cause: "closed" | "refused" = "closed"): void {
     if (!this.isOpen) return;
-    // The goodbye tells the server that this side wants no more replies.
+    // On an outgoing connection, send a goodbye frame first, so that the server does not wait to send pending replies.
     if (this.link.side === "dialled" && this.#isEstablished) this.#append(frameKind.goodbye, 0);
     this.link.close({ cause, text });
   }
@@ -172,7 +172,7 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.link.terminate({ cause: "protocol", text: `a frame stands still after ${bytes} bytes` });
   }
 
-  // ---- pings ----
+  // ---- Pings and pongs, which detect an unresponsive peer ----
 
   /** Whether the peer is considered unresponsive: `markSilent` was called, and the latest ping is still unanswered. */
   get isSilent(): boolean {
@@ -204,8 +204,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Whether to send a pong without a ping. While a peer sends a large frame, it cannot send a ping. The pongs show it that
-   * this side is alive.
+   * Whether to send an unsolicited pong. A peer in the middle of sending a large frame cannot ping, so it needs such pongs
+   * to know that this side is alive.
    */
   #isPongDue(arrivingBytes: number): boolean {
     if (!this.#isEstablished || arrivingBytes < unaskedPongBytesMin) return false;
@@ -225,14 +225,14 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.link.flush();
   }
 
-  /** Appends a frame without a body, also when the queue is full. */
+  /** Queues a ping, pong or goodbye frame. These have no body, and bypass the size limit of the output buffer. */
   #append(kind: FrameKind, number: number): void {
     assert(this.link.messageStart < 0, "a frame without a body is written between frames");
     const { writer } = this.link;
     endFrame(writer, beginFrame(writer, kind, 0, number));
   }
 
-  // ---- events of the link ----
+  // ---- Callbacks that `ByteLink` calls when the socket receives data, drains or closes ----
 
   get heldBytes(): number {
     return this.#parser.heldBytes;
@@ -300,7 +300,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   drained(): void {
-    // Pings are dropped while the send buffer is full. Send a new one, because only its pong can clear `#isSilent`.
+    // No pings were sent while the send buffer was full. If the peer is marked as unresponsive, ping it now: only a pong
+    // clears that mark.
     if (this.#isSilent) this.ping();
   }
 

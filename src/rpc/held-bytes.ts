@@ -12,7 +12,7 @@ export interface Holder {
  * of it is free. Limits per connection are not enough, because all could be reached at once.
  */
 export class HeldBytes {
-  /** The name of the connections in messages, for example "clients". */
+  /** What error messages call this group of connections, for example "clients". */
   readonly #name: string;
   readonly #bytesMax: number;
   readonly #collect: () => void;
@@ -72,5 +72,5 @@ export class HeldBytes {
   }
 }
 
-/** Only releases of at least this many bytes are added to `#freedBytes`, which triggers the garbage collector. */
+/** Freed memory is added up to decide when to run the garbage collector. Amounts below this many bytes are ignored. */
 const countedBytesMin = 4096;

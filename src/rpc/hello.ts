@@ -251,7 +251,7 @@ export const timeMsMax = 8_640_000_000_000_000;
 
 /** "KVRF" as a little-endian number. */
 const magic = 0x4652_564b;
-/** A role, a purpose and a code are sent as a number: the position in one of these lists. */
+/** On the wire, the handshake's `role`, `purpose` and `code` are encoded as indexes into these lists. */
 const roles = ["", "peer", "client"] as const;
 const purposes = ["", "control", "bulk", "client", "form"] as const;
 const helloCodes = [

@@ -48,7 +48,7 @@ export type Greeting = {
   Partial<Pick<HelloReply, Optional>>;
 type Optional = "timeMs" | "bootId" | "servers" | "start";
 
-/** The names of the roles in messages for people. */
+/** What error messages call the two kinds of callers. */
 const nouns: Readonly<Record<HelloRole, string>> = { peer: "members of the cluster", client: "clients" };
 
 /** The callbacks of a `Listener`. `frame` and `closed` are called only for connections that `greet` has accepted. */
@@ -124,7 +124,7 @@ export class Listener<Context = unknown> {
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
   #sweep: Timer | undefined;
-  /** How many more times the garbage collector has to run after connections have freed memory: see `collections`. */
+  /** The number of garbage collections still to run. Several are scheduled after connections have freed much memory. */
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
@@ -235,7 +235,7 @@ export class Listener<Context = unknown> {
     this.#loggedLimits.add(limit);
   }
 
-  /** Gets the events of each connection until its hello, the first message, is accepted. */
+  /** The callbacks for a connection that has not completed its handshake yet. */
   readonly #beforeHello: ConnectionOwner<Context> = {
     frame: (connection, frame) => this.#hello(connection, frame),
     closed: (connection, closing) => {
@@ -244,7 +244,7 @@ export class Listener<Context = unknown> {
     },
   };
 
-  /** Gets the events of each connection after its hello, the first message, was accepted. */
+  /** The callbacks for a connection that has completed its handshake. */
   readonly #afterHello: ConnectionOwner<Context> = {
     frame: (connection, frame) => this.#owner.frame(connection, frame),
     hasRoomAgain: (connection) => this.#owner.hasRoomAgain?.(connection),

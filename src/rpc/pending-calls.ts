@@ -140,8 +140,8 @@ export class PendingCalls {
   }
 
   /**
-   * Times out the calls whose deadline has passed, and sets the timer for the next deadline. None may be due, because a
-   * reply does not cancel the timer.
+   * Times out the calls whose deadline has passed, and sets the timer for the next deadline. It may find no such call,
+   * because a reply does not cancel the timer.
    */
   #expire(): void {
     this.#timer = undefined;

@@ -3,8 +3,7 @@ import type { Clock } from "../env/clock.ts";
 /** A connection whose input waits for a later turn of the event loop. */
 export interface Reader {
   /**
-   * Reads the input that waits. If no more may be read in this turn of the event loop, the reader calls `enqueue` for the
-   * rest.
+   * Processes the postponed input. If the read budget runs out first, it must queue itself again with `ReadTurns.enqueue`.
    */
   readMore(): void;
 }

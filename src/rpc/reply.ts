@@ -40,8 +40,7 @@ export interface Refusal {
   readonly leader: string;
   readonly text: string;
   /**
-   * Only with ErrSessionEnded: the current time on the cluster's lease clock, in ms. The client starts its next session
-   * with it.
+   * Only with ErrSessionEnded: the cluster's lease clock, in ms. The client uses it as the start time of its next session.
    */
   readonly timeMs?: number;
   /** Only in the refusal ErrCompacted: the oldest revision that can still be read. */

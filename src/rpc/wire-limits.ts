@@ -3,7 +3,7 @@
  * and memory does not grow. Names end with their unit: `Ms` is milliseconds.
  */
 
-// ---- frames and hello ----
+// ---- Limits on frame sizes and on the handshake ----
 
 /** The length of the header of a frame, in bytes. */
 export const frameHeaderBytes = 16;
@@ -38,7 +38,7 @@ export const helloServersBytesMax = 1536;
  */
 export const helloTimeoutMs = 5000;
 
-// ---- output of one connection ----
+// ---- Limits on the buffered output of one connection ----
 
 /**
  * A connection takes no new frames while this many bytes of output are queued: eight values of the default maximum size.
@@ -64,7 +64,7 @@ export const closeGraceMs = 5000;
 /** When the peer half-closes a connection, it is kept open for at most this long to answer the remaining requests. */
 export const halfOpenMs = 10_000;
 
-// ---- input of one connection ----
+// ---- Limits on the buffered input of one connection ----
 
 /**
  * While processing of a connection's input is postponed, up to this many bytes or chunks are buffered. Then the socket is
@@ -84,7 +84,7 @@ export const frameProgressMs = 5_000;
  */
 export const frameProgressBytesMin = 1024;
 
-// ---- memory of many connections ----
+// ---- Memory limits that connections share ----
 
 /**
  * The maximum number of bytes of memory for all clients of a node together: unfinished frames, requests that wait, and
@@ -111,7 +111,7 @@ export const freedBytesMax = 32 * 1024 * 1024;
 export const collectAfterMs = 100;
 export const collections = 2;
 
-// ---- number of connections, and log lines about them ----
+// ---- Limits on the number of connections, and on logging ----
 
 /**
  * At most this many clients may be connected, unless the options of the listener set another limit. Each connection takes a
@@ -132,7 +132,7 @@ export const otherConnectionsMax = 512;
 export const rateLimitedLinesMax = 200;
 export const rateLimitedLinesMs = 10_000;
 
-// ---- dials and calls ----
+// ---- Timeouts and limits for outgoing connections and requests ----
 
 /** The default timeout for connecting to a server, including the handshake. */
 export const connectTimeoutMs = 2000;
@@ -165,7 +165,7 @@ export const pendingCallsMax = 16_384;
 /** Deadlines of calls are checked at most this often, so a call may end this much too late. */
 export const deadlineGrainMs = 5;
 
-// ---- silence ----
+// ---- Ping intervals for detecting an unresponsive peer ----
 
 /**
  * An outgoing connection is checked this often, and pinged if no reply has arrived since the last check. After

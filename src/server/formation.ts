@@ -174,8 +174,8 @@ export class Formation {
   }
 
   #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
-    // `#checkFormed` must check all replies before `#checkForming` does. The error of `#checkForming` tells people to empty
-    // the folders, and that would destroy the data of a formed cluster.
+    // Look for an already formed cluster in all replies first. The error of `#checkForming` advises the operator to empty
+    // the data folders, which would destroy such a cluster.
     for (const check of [this.#checkFormed, this.#checkForming])
       for (const [at, reply] of replies.entries())
         if (reply !== undefined) check.call(this, this.#options.servers[places[at]!]!, reply);
@@ -207,8 +207,8 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a cluster with another id than this server knows. The exception: this server has no
-   * cluster id yet and is not the first in the list, so the first server may still send it that id.
+   * Throws if `server` is forming a different cluster than this server. Having no cluster id yet is no conflict, except on
+   * the first server of the list, which is the one that creates the id.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;

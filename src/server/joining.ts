@@ -17,8 +17,8 @@ import { encodeRequestHead } from "../rpc/request.ts";
 export interface JoiningOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   /**
-   * Returns the servers of the cluster that are known now, at least one at the first call. They are asked one after the
-   * other until one names the leader.
+   * Returns the addresses to send the join request to; at least one on the first call. They are tried in turn until the
+   * leader is found.
    */
   readonly via: () => readonly Address[];
   /** The id of the cluster that must answer. Undefined when any cluster may answer. */
@@ -131,8 +131,7 @@ export class Joining {
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
     if (servers !== "") this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // While addresses change, a server that does not lead may name its own address as the leader's. Ignore that hint and
-    // try the next server. A hint that names this node is harmless, and is followed like any other.
+    // After an address change, a follower may redirect to its own address. Ignore that redirect and try the next server.
     const asked = formatAddress(this.#end.address);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();

@@ -302,7 +302,7 @@ export class KVServer {
       .catch((error: unknown) => this.#fail(asKvraftError(error)));
   }
 
-  // ---- Connections ----
+  // ---- Handling incoming connections and their frames ----
 
   /** Answers a hello, the first message on a connection. The connection is refused when the answer has a `refusal`. */
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
@@ -451,7 +451,7 @@ export class KVServer {
     this.#log("debug", `the connection from ${connection.remote} is gone: ${closing.text}`);
   }
 
-  // ---- The end ----
+  // ---- Shutdown and fatal errors ----
 
   /** Checks periodically whether the data folder was removed or replaced, and stops the server if so. */
   #watchFolder(): void {

@@ -41,8 +41,8 @@ export class OwnAddress {
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The member addresses in the last warning that the configured servers differ from the members. Used to avoid repeating
-   * it.
+   * The server warns when its configured `servers` differ from the cluster's members. This holds the members in the last
+   * such warning, to avoid repeating it.
    */
   #loggedMembers = "";
 

@@ -9,8 +9,8 @@ export interface Applicant {
   readonly nodeId: NodeId;
   readonly purpose: HelloPurpose;
   /**
-   * Whether this server accepts the process as the running process of the node. Another process may have the same node id,
-   * for example one with a copy of the data folder (replica/boots/admission.ts).
+   * Whether this process is accepted as the real owner of its node id (replica/boots/admission.ts). A server on a copied
+   * data folder would claim the same id.
    */
   readonly isAdmitted: boolean;
   readonly isMember: boolean;

@@ -148,7 +148,7 @@ function othersOf(
   return { leftovers, strangers };
 }
 
-// ---- MANIFEST ----
+// ---- Checking that MANIFEST is consistent ----
 
 /**
  * Reports inconsistencies within MANIFEST, such as duplicate file numbers. Its checksum has already passed, so they
@@ -235,7 +235,7 @@ function duplicatesOf(numbers: readonly number[]): Set<number> {
   return duplicates;
 }
 
-// ---- files ----
+// ---- Checking the table files ----
 
 function* checkFiles(
   { disk, tables }: CheckEnv,

@@ -20,7 +20,7 @@ const blocksPerStep = 64;
 /** Where in a file damage was found. */
 type Place = Pick<Finding, "block" | "lastBlock" | "key">;
 
-/** One kind of damage that `count` rows share. It is reported once, with the location of the first such row. */
+/** An error that was found in `count` rows of a file. It is reported only once, with the location of the first row. */
 interface RowProblem {
   count: number;
   readonly place: Place;
@@ -105,7 +105,7 @@ class TableCheck {
     yield this.#file.blocks;
   }
 
-  // ---- blocks ----
+  // ---- Reading and checking the blocks of the file ----
 
   /**
    * Reads a block and returns all its bytes, including its checksum. If the block is damaged, adds a finding and
@@ -195,7 +195,7 @@ class TableCheck {
     }
   }
 
-  // ---- rows ----
+  // ---- Checking the rows in the data blocks ----
 
   #blockOfRows(number: number, bytes: Bytes): void {
     this.#addToChain(bytes);
@@ -241,10 +241,7 @@ class TableCheck {
     this.#lastSequence = sequence;
   }
 
-  /**
-   * Checks that the filter and the index of the file find `key`. `block` is the number of the block with the key's
-   * first row.
-   */
+  /** Checks that a lookup would find `key`: the Bloom filter must match it, and the block index must point to `block`. */
   #newKey(block: number, key: Bytes, hash: number): void {
     this.#keys++;
     const { smallest, largest } = this.#file;

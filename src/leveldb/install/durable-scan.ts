@@ -18,7 +18,7 @@ import { RowChunkWriter } from "./row-chunk.ts";
  * The chunk that it returns is then smaller, or empty if all these keys were deleted.
  */
 const versionsPerReadMax = 4096;
-/** Largest number of files that an error message names. */
+/** A CORRUPTION error of a scan lists at most this many file names. */
 const filesNamed = 16;
 
 export interface ScanOptions {
@@ -38,9 +38,9 @@ export interface ScanOptions {
  * The scan holds these files open until `close`, so later merges do not affect it. It buffers only a few blocks per run.
  */
 export class DurableScan {
-  /** The last log entry whose effects the state contains. */
+  /** The last Raft log entry whose writes are included in this scan. */
   readonly applied: Applied;
-  /** The sequence number of the last write in the state. */
+  /** The sequence number of the last write that is included in this scan. */
   readonly sequence: number;
   /**
    * The oldest sequence number at which the copied state can be read. Without history this is `sequence`. The receiver

@@ -41,8 +41,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which a received version was overwritten. `#end` rejects the rows if this is not above
-   * the history floor, because the sender should have dropped that version.
+   * Used to detect obsolete versions among the received rows: the lowest sequence number at which one of the rows was
+   * overwritten. If this is at or below the history floor, the sender should have dropped that row, and the install fails.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;
@@ -89,8 +89,8 @@ export class InstallBuild {
   }
 
   /**
-   * Writes queued rows into files for about 4 ms. Once `finish` was called and all rows are written, returns the argument
-   * of `finish`; until then, undefined. Throws DecodeError for damaged rows; then only `abandon` may follow.
+   * Writes queued rows into files for about 4 ms. Returns undefined until the install has no more rows to receive or write,
+   * and then the state that was passed to `finish`. Throws DecodeError for damaged rows; then only `abandon` may follow.
    */
   work(): InstallState | undefined {
     const untilMs = this.#env.monotonicMs() + sliceMs;
@@ -113,7 +113,7 @@ export class InstallBuild {
     this.#rows = rows;
     if (rows.isValid) {
       const { bytes, keyStart, keyEnd, recordEnd, sequence, newerSequence } = rows;
-      // A row without a newer version starts a new key. Only there may a new file begin.
+      // All versions of a key must be in one file, so switch files only at a key's first row (its newest version).
       if (newerSequence === Infinity) this.#endFullFile();
       else if (newerSequence < this.#newerMin) this.#newerMin = newerSequence;
       this.#writer.add(bytes, keyStart, keyEnd, recordEnd, sequence);

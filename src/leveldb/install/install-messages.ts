@@ -6,9 +6,9 @@ import type { Applied, TableFile } from "../manifest.ts";
  * rows are sent separately, in chunks.
  */
 export interface InstallState {
-  /** The sequence number of the last write in the state. */
+  /** The sequence number of the last write in the data being installed. */
   readonly sequence: number;
-  /** The last log entry whose writes the state contains. */
+  /** The last Raft log entry whose writes are included in the data being installed. */
   readonly applied: Applied;
   /**
    * The oldest sequence number at which the state can be read (`DurableScan.historyFloor`). Default: `sequence`, for a

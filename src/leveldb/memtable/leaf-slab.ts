@@ -11,8 +11,8 @@ export interface Leaf {
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
   /**
-   * Eight bytes of the leaf's first key, as two numbers, cached for the binary search over leaves. They start after the
-   * prefix that the leaves' first keys share. Unused in leaf 0, which that search never compares.
+   * `firstHigh` and `firstLow` cache eight bytes of this leaf's first key, to speed up the binary search for a leaf. The
+   * prefix that is common to all compared keys is skipped. Unused in the first leaf.
    */
   firstHigh: number;
   firstLow: number;

@@ -75,8 +75,8 @@ export class MemtableCursor implements Cursor {
   nextVersion(): boolean {
     const { index, memory } = this.#memtable;
     const { key, sequence } = this;
-    // Search again, because inserts may have shifted the index since the last call. `sequence - 1` skips earlier writes
-    // with the same sequence number, which the current version has replaced.
+    // Seek to the key's newest version with a lower sequence number. Stepping forward would be wrong: inserts may have
+    // shifted the index, and the next entry may be an overwritten one with the same sequence number.
     this.#go(index.placeOf(key, this.#stamp, sequence - 1));
     const address = index.at(this.#place);
     const isFound = address !== -1 && memory.compareKey(address, key, 0) === 0;
@@ -155,8 +155,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest visible version of the key at `#place`, or sets `isBlind` if all its versions are too new.
-   * `#place` must be at the key's newest version or at a visible one.
+   * After a forward move, skips the versions of the current key that are newer than the cursor's snapshot. Sets `isBlind`
+   * if all of them are. Must start at the key's newest version or at a visible one.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);
@@ -164,7 +164,7 @@ export class MemtableCursor implements Cursor {
     else this.#settleBackward();
   }
 
-  /** From any version of a key, moves to its newest visible version. Sets `isBlind` if all its versions are too new. */
+  /** Moves to the version of the current key that the cursor's snapshot sees. Sets `isBlind` if all versions are newer. */
   #settleBackward(): void {
     const { index, memory } = this.#memtable;
     const address = index.at(this.#place);

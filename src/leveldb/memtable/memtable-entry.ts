@@ -87,7 +87,9 @@ export class EntryMemory {
     readStored(row.bytes, row.keyEnd, row.keyEnd + words[at + 1]!, row);
   }
 
-  /** Reads `created`, `count` and `isComplete` from the entry's record into `life`. */
+  /**
+   * Fills `life` with the metadata of the entry at `address`: when its key was created, and how many versions it has had.
+   */
   readLife(address: number, life: MutableLife): void {
     const words = this.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;

@@ -35,8 +35,8 @@ export class MemtableIndex {
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
   /**
-   * Length of the prefix that the first keys of all leaves share. Leaf 0 is excluded, because `#leafOf` never compares
-   * it.
+   * The binary search over leaves compares their first keys (except that of leaf 0). This is the length of the common
+   * prefix of these keys, which the comparisons skip.
    */
   #shared = Infinity;
   /** Number of leaves that are in use in the last slab. The next new leaf comes from there. */
@@ -155,8 +155,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of the first entry of the next leaf if it is a version of the key, and -1 otherwise. `find`
-   * calls this when all entries of its leaf come before the version that it looks for.
+   * Continues a `find` that ran past the end of a leaf. Returns the address of the next leaf's first entry if that entry
+   * has this `key`, otherwise -1.
    */
   #inNextLeaf(key: Bytes): number {
     const next = this.#leaves[this.#leaf + 1];
@@ -236,10 +236,7 @@ export class MemtableIndex {
     return this.#memory.stamp(address) > stamp || this.#memory.sequence(address) > sequence;
   }
 
-  /**
-   * Sets how many leading bytes the keys of a leaf share. Computes `high` and `low` again: they contain the next eight
-   * bytes of each key.
-   */
+  /** Sets the length of a leaf's common key prefix, and refreshes the eight bytes after it that are cached for each key. */
   #share(leaf: Leaf, shared: number): void {
     leaf.shared = shared;
     for (let at = 0; at < leaf.count; at++) {
@@ -248,7 +245,7 @@ export class MemtableIndex {
     }
   }
 
-  /** Updates `firstHigh` and `firstLow` of a leaf whose first key has changed. */
+  /** Call when the first key of `leaf` has changed. Refreshes the cached key bytes that the search over leaves compares. */
   #noteFirst(leaf: Leaf): void {
     if (leaf === this.#leaves[0]) return;
     const key = this.#memory.key(leaf.addresses[0]!);

@@ -228,8 +228,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the creation number and version count of a key before a put at `sequence`. `older` is the address of the
-   * key's newest version. If that version has the same sequence number, the put replaces it, so `count` excludes it.
+   * Returns the metadata that a put inherits from the key's previous version, at address `older`: when the key was created,
+   * and its version count. A previous version with the same `sequence` is not counted, because the put replaces it.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -26,7 +26,7 @@ export interface Cursor {
    * changes.
    */
   readRow(row: ShownRow): void;
-  /** Copies `created`, `count` and `isComplete` of the current version into `life`. */
+  /** Fills `life` with the current version's metadata: when the key was created, and how many versions it has had. */
   readLife(life: MutableLife): void;
   /**
    * Moves to the next older version of the same key. Returns false if there is none; then only a seek may follow.

@@ -43,8 +43,8 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   /** One cursor per memtable or run with unread versions of the key, newest first. Created by the first `next`. */
   #cursors: Cursor[] | undefined;
   /**
-   * `#below[n]` summarizes the key's versions in the memtables and runs older than `#cursors[n]`. It is needed to compute
-   * `created` and `count` across all of them.
+   * Each memtable or run may have counted only its own versions of the key. To get the totals, `#below[n]` holds the
+   * version count and creation sequence number from everything older than `#cursors[n]`.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
   /** Deletions that are held back until an older value of the key is found. Without one, they are never returned. */
@@ -122,7 +122,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     return this.#ready.shift();
   }
 
-  /** Returns the next older version; undefined if none is left, or if the rest was overwritten at or before `floor`. */
+  /** Returns the next older version of the key, or undefined at the end of its readable history. */
   #nextKept(cursors: Cursor[]): KeyVersion | undefined {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;

@@ -167,7 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Computes `created` and `count` of the current key by combining `newest` with its records in older memtables and runs.
+   * Returns when the current key was created, and its total number of versions. `newest` may cover only one memtable or
+   * run, so this adds the versions in older ones.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

@@ -18,10 +18,7 @@ export class ShownRow implements MutableLife {
   count = 0;
   lease: string | undefined;
   expires: number | undefined;
-  /**
-   * Internal to the store: false if `created` and `count`, as a cursor read them, may lack puts in older memtables or
-   * runs.
-   */
+  /** Internal to the store: whether `created` and `count` are final. If not, older memtables or runs may add to them. */
   isComplete = false;
 
   /** Compares the key with another one, as `compareBytes` does. */

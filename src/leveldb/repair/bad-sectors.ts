@@ -6,7 +6,9 @@ import { KvraftError } from "../../lib/error.ts";
 /** The system reads a file in pages of this many bytes, so a bad sector costs a whole page. */
 const pageBytes = 4096;
 
-/** Whether the disk has failed to read bytes. Other errors, such as a missing right, say nothing about the bytes. */
+/**
+ * Whether `error` is a read failure of the device (EIO). Other errors, such as a denied permission, do not indicate damage.
+ */
 export function isBadSector(error: unknown): boolean {
   return error instanceof KvraftError && codeOf(error.cause) === "EIO";
 }

@@ -86,8 +86,8 @@ export class Rebuild {
   }
 
   /**
-   * Merges all runs into one with the newest value of each key. It deletes the input files, so it must not follow
-   * `takeRuns`, which adopts original files.
+   * Merges all runs into one with the newest value of each key, and deletes the input files. Never call it after
+   * `takeRuns`: the inputs would then include the store's original files, which a repair must keep.
    */
   keepNewest(): void {
     const files = filesOf(this.#manifest);

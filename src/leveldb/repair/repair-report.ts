@@ -34,7 +34,7 @@ export interface Losses {
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
-  /** Files of the log with bad sectors. If these held the last writes, `lostWrites` cannot name them. */
+  /** Write-ahead log files with bad sectors. Writes lost at the very end of the log do not appear in `lostWrites`. */
   readonly unreadableLogFiles: readonly string[];
 }
 
@@ -43,7 +43,7 @@ export interface RepairReport extends Losses {
   readonly isChanged: boolean;
   /** The new names of the files that the repair has replaced. Their bytes are unchanged, and no store reads them. */
   readonly keptFiles: readonly string[];
-  /** The report in sentences. A repair that changes the store also writes this text into the folder. */
+  /** The human-readable report. A repair that changes the store also saves it in the store's folder. */
   readonly text: string;
 }
 

@@ -36,7 +36,8 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Blocks from another store's file with the same number pass their own checksums. Only the footer reveals them.
+  // The file may hold blocks of another store's file with the same name. Such blocks pass their own checksums, so check the
+  // footer. If it does not match, salvage nothing.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -79,8 +80,8 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
 }
 
 /**
- * Decodes the last block as the file's footer; undefined if that fails. `isMixed` is true if no block is missing but the
- * footer's checksum over them fails, which means that some come from another file.
+ * Decodes the last block as the file's footer; undefined if that fails. `isMixed` means that some blocks come from another
+ * file: all are present and valid, but they do not match the footer's overall checksum.
  */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;

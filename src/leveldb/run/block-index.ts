@@ -40,8 +40,8 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * Number of leading bytes that all keys of the file share. `#heads` contains the four bytes after them, for each
-   * separator. A search compares these four bytes first, because this is fast and usually enough.
+   * The length of the prefix that all keys of the file share. To speed up searches, `#heads` caches the next four bytes of
+   * each index key.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
@@ -86,10 +86,7 @@ export class BlockIndex {
     return this.#firstBlock(key, 1);
   }
 
-  /**
-   * Returns the first block whose separator (the upper bound of its keys) is >= `key` if `wanted` is 0, or > `key` if it
-   * is 1.
-   */
+  /** Binary search for the first block whose upper key bound is >= `key`. With `wanted` = 1, the bound must be > `key`. */
   #firstBlock(key: Bytes, wanted: 0 | 1): number {
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
@@ -142,8 +139,8 @@ export function separatorOf(last: Bytes, first: Bytes): Bytes {
     separator[shared]!++;
     return separator;
   }
-  // At the first different byte, `first` is larger by 1. So increase a later byte of `last`: the result is after
-  // `last`, and always before `first`.
+  // The first differing bytes have no value between them, so increment a later byte of `last` instead. Example: "abx" and
+  // "b" give "ac".
   for (let at = shared + 1; at < last.length; at++)
     if (last[at]! < 0xff) {
       const separator = last.slice(0, at + 1);

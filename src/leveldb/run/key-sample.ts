@@ -71,9 +71,7 @@ export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /**
-   * For each key hash, the last file visited that contains the key. It overwrites the key in the older files that follow.
-   */
+  /** Files are visited from new to old. This maps a key's hash to the next newer file that has overwritten the key. */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;

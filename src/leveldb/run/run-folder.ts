@@ -126,10 +126,7 @@ export class RunFolder {
     return bytes;
   }
 
-  /**
-   * Opens a newly written file ahead of time. It stays open while it waits for a MANIFEST to list it, unless it is
-   * discarded by `forget` or `replace`.
-   */
+  /** Opens a new table file before MANIFEST lists it. If MANIFEST never does, `forget` or `replace` closes it. */
   prepare(file: TableFile): void {
     this.#openTable(file);
   }

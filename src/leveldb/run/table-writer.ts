@@ -42,8 +42,8 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. Rows that match `dropped` are written, too, but are recorded as future garbage
-   * (aging.ts).
+   * `number` is the file's number. `dropped` is the key prefix of rows that expire with old history. The writer tracks
+   * their size, to estimate how much space a later merge can free.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
@@ -166,7 +166,7 @@ export class TableWriter {
     return this.#addSealed(block, payload.length);
   }
 
-  /** Adds the checksum to a block, and the block to the file. Returns the checksum. */
+  /** Appends the checksum to the payload block[0, end), and writes the block to the table file. Returns the checksum. */
   #addSealed(block: Bytes, end: number): number {
     const checksum = sealBlock(block, end, this.#number, this.#blocks++);
     this.#table.add(block.subarray(0, end + checksumBytes));

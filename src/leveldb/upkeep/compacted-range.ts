@@ -25,7 +25,7 @@ export interface Compaction {
   readonly range: CompactedRange;
   /** Number of runs when the compaction started. Newer runs are ignored, or steady writes could keep it from finishing. */
   runs?: number;
-  /** Whether the files inside the range have been separated and their merge has been started. */
+  /** Whether the merge of the files inside `range` has been started. */
   hasMerge?: boolean;
 }
 

@@ -82,8 +82,8 @@ interface OpenKey {
   /** The history floor for this key; Infinity if only the newest version is kept. */
   readonly floor: number;
   /**
-   * `below[n]` summarizes the key's versions in the sources older than source n. It is needed to compute `created` and
-   * `count` across all sources.
+   * Each merge input may have counted only its own versions of the key. To get the totals, `below[n]` holds the version
+   * count and creation sequence number from all inputs older than input n.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */

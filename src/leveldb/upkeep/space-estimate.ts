@@ -8,8 +8,8 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * Garbage can delay flushes only in a large store: one with at least this many sampled keys (one key in 256 is sampled),
- * or at least `agedBytesToThrottleMin` bytes of obsolete versions.
+ * When a store has too much garbage, writes are throttled so that merges can catch up. This applies only to a store with at
+ * least this many sampled keys (one in 256 is sampled), or `agedBytesToThrottleMin` bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;

@@ -310,7 +310,7 @@ export class UpkeepThread {
 
 /** The store waits at most this many milliseconds for a report from its worker. If none has arrived, it waits again. */
 const waitMs = 1000;
-/** After this number of waits in a row without any progress, the store assumes that the disk hangs. */
+/** The store assumes that the disk hangs if its worker makes no progress for this many periods of `waitMs` in a row. */
 const idleWaitsMax = 5;
 /** How long `close` waits for a worker whose disk hangs. */
 const hangingEndMs = 100;

@@ -46,7 +46,10 @@ const spaceRatioBusy = 1.5;
  * lower than `spaceRatioBusy`, because merges then slow down few callers.
  */
 const spaceRatioResting = 1.1;
-/** While there is too much garbage, merges must read this many bytes for each byte that a flush has written. */
+/**
+ * Throttles writes while the store has too much garbage: after a flush, the next one waits until merges have processed this
+ * many times the flushed bytes.
+ */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
   readonly parts: MemtableParts;
@@ -191,7 +194,7 @@ export class Upkeep implements WorkerService {
     }
   }
 
-  // ---- flushes ----
+  // ---- Flushing memtables to disk ----
 
   #continueFlush(): void {
     this.#flush ??= this.#beginFlush(this.#flushes.shift()!);
@@ -238,7 +241,7 @@ export class Upkeep implements WorkerService {
     return { isBottom, historyFloor, versioned, dropped };
   }
 
-  // ---- merges ----
+  // ---- Merging runs (compaction) ----
 
   /**
    * Whether a merge must go before the next flush, because there is too much garbage. Writers wait for the flush, so
@@ -370,8 +373,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // Credit this step against the merge work that flushes wait for. `readBytes` omits partly read input files, so use
-    // the bytes written if they are more.
+    // The next flush may be waiting for `#mergeFirstBytes` of merge work, so subtract what this step has done. `readBytes`
+    // omits partly read files, so use the bytes written if they are more.
     this.#mergeFirstBytes -= Math.max(readBytes, bytesOf(outputs.map(({ file }) => file)));
     this.#work.mergeWrittenBytes += bytesOf(outputs.map(({ file }) => file));
     if (isDone) this.#work.merges++;
@@ -426,7 +429,7 @@ export class Upkeep implements WorkerService {
     );
   }
 
-  // ---- installs ----
+  // ---- Replacing the store's content by a copy of another store ----
 
   #receiveInstall(order: InstallOrder): void {
     const { install } = order;
@@ -479,7 +482,7 @@ export class Upkeep implements WorkerService {
     this.#install({ ...this.#known, ...changed }, incoming, false, incoming.install);
   }
 
-  // ---- MANIFEST ----
+  // ---- Updating MANIFEST ----
 
   /**
    * Syncs the folder entries of the new files in `build`, then writes `manifest` as MANIFEST and reports it to the store.
