@@ -106,7 +106,7 @@ function identityText({ nodeId, state, clusterId, place, members }: FolderIdenti
     case "alone":
       return `node ${nodeId} in no cluster yet, place ${place}`;
     case "joined":
-      // `place` is omitted. For a server that joined later, it is only an index into that server's own configuration.
+      // Do not print `place`, the index in the configured list of servers: it is meaningful only for founding members.
       return `node ${nodeId} of cluster ${clusterId}, joined`;
     default:
       return `node ${nodeId} of cluster ${clusterId}, ${state}, place ${place} of ${members.list.length}`;

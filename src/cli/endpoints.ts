@@ -93,8 +93,8 @@ async function readConfigFile(
     );
   }
   const userFolder = context.environment.XDG_CONFIG_HOME || `${context.homeDir}/.config`;
-  // U+FFFD shows that the runtime has replaced invalid bytes in the path. With the changed path, kvraft would not find
-  // the configuration file, and would ask the default servers.
+  // Refuse a configuration folder whose path is not valid UTF-8 (the runtime has put U+FFFD into it). Otherwise kvraft
+  // would miss the configuration file, and silently use the default servers.
   if (userFolder.includes("\ufffd"))
     throw new KvraftError(
       "USAGE",

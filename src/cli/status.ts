@@ -81,7 +81,7 @@ const header = [
  */
 export function statusTable(nodes: readonly NodeStatus[], isForPeople: boolean): string {
   const followers = leaderOf(nodes)?.followers ?? [];
-  // The leader also knows the names of nodes that cannot be reached.
+  // An unreachable node cannot report its name, so take the name from the leader's list of followers.
   const names = nodes.map(
     ({ name, address }) => name ?? followers.find((follower) => follower.address === address)?.name,
   );

@@ -25,11 +25,11 @@ export const attemptTimeoutMs = 1500;
  */
 export const connectPatienceMs = 300;
 /**
- * An attempt with a timeout of at most this many ms can time out even on a healthy server. The call's error message
- * ignores such a timeout if there is an earlier failure to report.
+ * Attempts with a timeout of at most this many ms, just before the call's deadline, can time out even on a healthy server.
+ * The call then reports the previous attempt's failure, if any, because it is more informative.
  */
 export const lastMomentMs = 50;
-/** The reason that an error message gives when a call fails before any attempt has failed. */
+/** The default reason in a call's error message, used until an attempt has failed and supplies a real one. */
 export const noneAsked = "no server was asked";
 /**
  * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
@@ -37,8 +37,8 @@ export const noneAsked = "no server was asked";
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * How long after a call's deadline the client rejects the call, in ms. The delay lets the last attempt, which times out
- * at the deadline, report whether its request was sent.
+ * A call is rejected this many ms after its deadline. That gives its last attempt time to report whether the request was
+ * sent, which decides between the outcomes `not-done` and `unknown`.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */

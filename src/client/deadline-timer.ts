@@ -25,8 +25,7 @@ export class DeadlineTimer {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#atMs = deadlineMs;
-    // The last attempt of a call ends at the same deadline, and its result says whether the request was sent. The timer
-    // fires a little later, so that this result arrives first.
+    // Fire slightly after the deadline, so that a call's last attempt times out first and reports whether it was sent.
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
     this.#timer = this.#clock.after(waitMs, () => {
       this.stop();

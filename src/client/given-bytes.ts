@@ -52,7 +52,7 @@ function checkText(what: string, text: string): string {
  */
 function checkAttached(what: string, buffer: ArrayBufferLike): void {
   try {
-    // Node.js 20 lacks `buffer.detached`, but `slice` throws for such a buffer.
+    // Node.js 20 lacks `buffer.detached`. Detect a detached buffer with `slice`, which throws for it.
     if (buffer.byteLength === 0) buffer.slice(0);
   } catch {
     throw new TypeError(`Cannot use this buffer as a ${what}: it is detached, its bytes were transferred`);
@@ -65,7 +65,7 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    // For such a view, a DataView throws in `byteLength`, and a typed array throws in `at`.
+    // Provoke an exception if the view is out of bounds: a DataView throws in `byteLength`, a typed array in `at`.
     if (view.byteLength === 0 && !(view instanceof DataView))
       Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {

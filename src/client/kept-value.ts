@@ -35,7 +35,7 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
   return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
 }
 
-/** Returns `record` with its value copied out of the receive buffer `source`, if `keptValue` finds a copy worthwhile. */
+/** Returns `record`, with its value copied if it would otherwise keep a much larger receive buffer (`source`) alive. */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };
 }

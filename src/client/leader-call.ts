@@ -30,8 +30,8 @@ export interface LeaderRequest<T> {
    */
   readonly isChange?: true;
   /**
-   * Returns undefined to accept the answer from the server `end`. Otherwise the client retries, at `leader` if that is
-   * set. `members()` uses this to prefer the leader's list of members to a follower's.
+   * Lets the request reject an answer from the server `end`; `members()` does so when a follower has answered. Return
+   * undefined to accept the answer, or `{leader}` to retry, at that address if it is known.
    */
   redirect?(answer: T, end: ClientEnd): { readonly leader: Address | undefined } | undefined;
 }

@@ -14,19 +14,19 @@ const backOffMaxMs = 100;
  */
 const fewEnds = 3;
 /**
- * While members answer but none is the leader, the client tries each member this many times, which usually outlasts an
- * election. Then it also tries the known addresses that are not in the list of members.
+ * How many passes over the members the client makes while they answer but have no leader. That usually outlasts an
+ * election. Afterwards it also tries its other known addresses, in case its list of members is outdated.
  */
 const memberRoundsMax = 4;
 
 /**
- * While a member forwards requests to a leader that the client cannot reach, the client retries a direct connection to
- * the leader once per this many answers.
+ * A client that cannot reach the leader sends its requests through another member. Each time it has received this many
+ * answers that way, it tries to connect to the leader directly again.
  */
 const detourAnswersPerDial = 64;
 /**
- * The client tries another server after this many refusals in a row in which a server names itself as the leader. A few
- * retries give a new leader time to become ready. The limit gets the client away from a deposed leader.
+ * A server may refuse a request and yet name itself as the leader, for example right after its election. After this many
+ * such refusals in a row, the client assumes that the server is deposed, and tries another one.
  */
 const selfNamedMax = 5;
 
@@ -62,8 +62,8 @@ export class LeaderSearch {
   /** The last list of member addresses received from each server. An unchanged list is not processed again. */
   readonly #toldMembers = new WeakMap<ClientEnd, string>();
   /**
-   * The server that named the current server (`current`) as the leader. When the client cannot reach the leader, it
-   * sends its requests to this server, which passes them on.
+   * The server that redirected the client to `current`. If `current` is unreachable, the client asks this server to forward
+   * its requests.
    */
   #leaderNamedBy: ClientEnd | undefined;
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
@@ -274,8 +274,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Makes the client check all other connections when the connection of `end` becomes silent, because the whole network
-   * may be down. Otherwise the client would notice each broken connection only when it uses that connection.
+   * Installs a handler that probes all other connections when `end` stops responding. If the whole network is down, the
+   * client then detects the dead connections together, instead of one timeout after the other.
    */
   #watch(end: ClientEnd): void {
     end.onSilent = () => {

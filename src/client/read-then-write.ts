@@ -145,8 +145,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // On a conflict, read the key again instead of returning it from an `else` branch. The servers keep only small
-    // results for retries, so with a large result, a lost reply would hide whether the write happened.
+    // An `else` branch could return the new value after a conflict, but is left out on purpose. The servers keep only small
+    // results for retries, so after a lost reply the client could not tell whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,

@@ -37,10 +37,7 @@ export interface PageReadRequest<T> extends AskedRead<T> {
 /** A handle for cancelling a read with `ReadWindow.abort`. */
 type AbortableRead = { readonly call: { abort(): void } | undefined; readonly isListed: boolean };
 
-/**
- * A read that waits or is in flight. One object is the request and also receives the result, so that a read needs
- * little memory.
- */
+/** A queued or running read. To save memory, one object serves as both the request and the receiver of its result. */
 abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Read<unknown>> {
   abstract readonly method: Method;
   readonly name: string;

@@ -25,8 +25,8 @@ export interface Write extends Linked<Write> {
   session: Session | undefined;
   sequence: number;
   /**
-   * How many attempts may have added the write to the leader's log, or may still add it. An attempt that still waits for
-   * a connection is not included, because it can still be cancelled.
+   * The number of sent attempts that may have reached the leader's log, or still may. At 0, the write has certainly not
+   * been applied.
    */
   openAttempts: number;
   /**

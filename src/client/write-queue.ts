@@ -55,8 +55,8 @@ export class WriteQueue {
    */
   readonly #queue = new LinkedList<Write>();
   /**
-   * The next write to send. After a retryable failure, it moves back to the head of `#queue`, so that all writes are
-   * resent in order. Invariant: exactly the writes before it have been sent since then.
+   * The cursor in `#queue`: the next write to send. All writes before it have been sent. A retryable failure resets it to
+   * the head of the queue, so that all writes are resent in order.
    */
   #unsent: Write | undefined;
   /** The session that new writes join. Undefined if the next write must open a new one. */
@@ -65,8 +65,8 @@ export class WriteQueue {
   /** The lease clock reading from the leader's last `ErrSessionEnded` reply. It gives the next session its start time. */
   #leaderTime: LeaseTimeReading | undefined;
   /**
-   * The lease clock reading that the last session's start time was based on. The client extrapolates from it when the
-   * server does not report a newer one.
+   * The client's latest reading of the cluster's lease clock. A new session's start time is extrapolated from it, unless a
+   * server reports a newer reading.
    */
   #newestTime: LeaseTimeReading | undefined;
   /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
@@ -217,7 +217,7 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // Ignore the failure if another failure has already made the queue resend all writes since this attempt was sent.
+    // Ignore an outdated failure: since this attempt was sent, the queue has already begun to resend all writes.
     if (round !== this.#round) return;
     // A very short attempt can time out even on a healthy server, so prefer an earlier failure for the error message.
     const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
@@ -262,8 +262,8 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The session's first write was refused, so its start time (`bornMs`) was wrong. The refusal usually contains the
-    // right time. If not, reconnect to get the time from the server's handshake.
+    // The leader refused to open the session, so its start time (`bornMs`) was wrong. Discard the clock reading that it
+    // came from. If the refusal has no new reading, reconnect to get one from the handshake.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -378,7 +378,10 @@ function startAnew(write: Write): void {
   write.openAttempts = 0;
 }
 
-/** Whether the servers may have applied the write, or may still do so. They always refuse a session whose `bornMs` is 0. */
+/**
+ * Whether the servers may have applied the write, or may still do so. A write whose session has no start time (`bornMs` is
+ * 0) cannot be applied, because the servers refuse that session.
+ */
 function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
 }

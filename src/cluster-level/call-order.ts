@@ -26,7 +26,8 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending call, such as a snapshot read, that delays `ended` but not later writes. Returns the same promise.
+   * Registers a pending call that writes need not wait for, such as a snapshot read. Only `ended` waits for it. Returns the
+   * same promise.
    */
   other<T>(call: Promise<T>): Promise<T> {
     this.#callsEnded = endOfBoth(this.#callsEnded, call);

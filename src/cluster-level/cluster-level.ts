@@ -144,7 +144,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   protected async _getMany(levelKeys: Bytes[], options: LevelRead): Promise<(Bytes | undefined)[]> {
     const keys = levelKeys.map((key) => this.#space.clusterKey(key));
     const records = await this.#read(options, (at) => this.#client.getMany(keys, at));
-    // The values are copies, because the client returns the same record for a key that is named twice.
+    // Copy each value. If `keys` has a duplicate, both results would otherwise share one buffer.
     return records.map((record) => record && Buffer.from(record.value));
   }
 

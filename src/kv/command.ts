@@ -157,7 +157,7 @@ export function renewCommand(leases: readonly string[]): Bytes {
   return joinedRenewCommand([{ principal: 0, ids: ids.view() }]);
 }
 
-/** Returns the encoded command that contains the renewals of several requests. */
+/** Encodes the lease renewals of several client requests as a single `renew` command. */
 export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
   const writer = new ByteWriter(64);
   encodeCommand(writer, { type: "renew", timeMs: 0, session: undefined, ...nobody, renewals });

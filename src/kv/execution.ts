@@ -5,7 +5,10 @@ import type { Result } from "./result.ts";
 /** A callback for each store key that a command changes. `value` is undefined if the key was deleted. */
 export type OnChange = (key: Bytes, value: Bytes | undefined, lifetime: Lifetime) => void;
 
-/** Long commands measure their work in steps (see `Execution`). Reading or writing this many bytes costs one extra step. */
+/**
+ * Converts bytes into steps, the unit of work after which long commands yield to the event loop. Reading or writing this
+ * many bytes costs as much as visiting one key.
+ */
 export const stepBytes = 4096;
 
 /**
@@ -19,7 +22,7 @@ export interface Execution {
   readonly readBytes: number;
   /** Writes the command's changes to the state. Call after the last `step`, with `State.clockMs` already advanced. */
   finish(changed: OnChange): Result;
-  /** The estimated cost of `finish`, as a number of `step` calls. Read it after `finish`. */
+  /** How much work `finish` has done, in steps (one step is like visiting one key). Valid after `finish`. */
   readonly finishSteps: number;
   /** Cancels an unfinished command and closes its store iterators. The state does not change. */
   abandon(): void;

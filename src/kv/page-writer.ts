@@ -83,8 +83,8 @@ class PageWriter {
   }
 
   /**
-   * Writes the rows. Returns the fields that differ in the request for the next page; undefined when this is the last
-   * page.
+   * Writes this page's rows. Returns the changes to the request that make it fetch the next page, such as the remaining
+   * range. Returns undefined after the last page.
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;

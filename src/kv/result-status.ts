@@ -57,7 +57,7 @@ export const statuses = [
 
 export type Status = (typeof statuses)[number];
 
-/** For each status, whether it means that the command was applied and has used up its sequence number in the session. */
+/** True for the statuses that an applied command can return, false for all others. See `isDecided`. */
 const decided = {
   OK: true,
   ErrNoKey: true,

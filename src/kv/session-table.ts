@@ -49,8 +49,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * The session's entries in `#payloads`, the table's list of kept payloads. Undefined until the session has its first
-   * payload. Most sessions never have one.
+   * This session's nodes in `SessionTable.#payloads`, which tracks the memory of results kept for retries. Allocated on
+   * first use, because most sessions have no result with a payload.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -100,8 +100,8 @@ export class SessionTable {
    */
   readonly #byChange = new LinkedList<Place>();
   /**
-   * The highest `bornMs` of all sessions evicted from the full table. Only sessions created later may open. Otherwise an
-   * evicted session could reopen and apply a command twice.
+   * The latest creation time (`bornMs`) of any evicted session. Sessions created at or before it may not open, so that a
+   * late retry cannot reopen an evicted session and apply a command twice.
    */
   #bornFloorMs: number;
   readonly #payloads = new KeptPayloads<Session>();
@@ -155,7 +155,7 @@ export class SessionTable {
     session.results.push(result.payload.length === 0 ? result : this.#keepPayload(session, index, result));
     const acknowledged = Math.min(stamp.acknowledged, session.last - 1) - session.first + 1;
     if (acknowledged > 0) {
-      // Usually there is one result to remove. `splice` would make an array for it.
+      // Fast path for dropping a single acknowledged result: unlike `splice`, `shift` allocates no array.
       if (acknowledged === 1) session.results.shift();
       else session.results.splice(0, acknowledged);
       session.first += acknowledged;

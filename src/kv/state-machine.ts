@@ -74,7 +74,7 @@ export class StateMachine {
   #hash = 0;
   /** The command that is paused between two steps, if any. No other entry is applied until it finishes. */
   #running: Running | undefined;
-  /** How many more steps long commands may make before the caller gets control again: see `sliceSteps`. */
+  /** The work budget, in keys visited, that is left before a long command must pause: see `sliceSteps`. */
   #stepsLeft = sliceSteps;
 
   /**
@@ -156,7 +156,7 @@ export class StateMachine {
   }
 
   /**
-   * Returns the revision after which about `bytes` bytes of keys and values were written. Never returns less than
+   * Returns the revision up to which to compact so that about `bytes` bytes of history remain. Never returns less than
    * `compactRevision`.
    */
   revisionBeforeBytes(bytes: number): number {

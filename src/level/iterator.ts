@@ -14,9 +14,7 @@ import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 export class LevelDBIterator {
   readonly #inner: MergingIterator;
   readonly #store: { readonly sequence: number };
-  /**
-   * Caches the current row until the iterator moves, or a write advances the store's sequence number past `#rowSequence`.
-   */
+  /** The cached current row. It is stale once the iterator moves, or the store's sequence number passes `#rowSequence`. */
   #knownRow: ShownRow | undefined;
   #rowSequence = 0;
 

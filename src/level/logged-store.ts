@@ -9,8 +9,8 @@ import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax }
 import type { WriteAheadLog } from "./write-ahead-log.ts";
 
 /**
- * `close` waits for merges until the store has at most this many runs. Otherwise runs would pile up when short-lived
- * programs each add one and exit before the worker can merge them.
+ * `close` waits until merges have reduced the store to at most this many sorted runs. Otherwise a program that often opens,
+ * writes and exits would add runs faster than they are merged.
  */
 const closedRunsMax = 24;
 /** A call that blocks on the background worker rechecks its progress at least this often, in ms. */
@@ -43,7 +43,7 @@ export class LoggedStore {
       this.store.close();
       throw error;
     }
-    // Free the recovered log's content. The store keeps the closure `flushed`, which would keep `checked` in memory.
+    // Let the recovered writes be garbage collected. Otherwise the store's callbacks would keep `checked` alive.
     checked = undefined;
     isRecovered = true;
   }
@@ -136,7 +136,7 @@ export class LoggedStore {
       while (this.#hasWorker && Number(store.getProperty("kvraft.runs")) > closedRunsMax)
         store.pause(pauseMs);
     } catch (error) {
-      // All writes are durable in the log, so a full disk is no reason to fail here.
+      // Ignore disk errors in this optional cleanup: all writes are already durable in the log.
       if (!(error instanceof KvraftError)) throw error;
     }
   }

@@ -26,7 +26,7 @@ export interface Options {
   readonly blockSize?: number | undefined;
   /** The target size of a table file, in bytes. Default: an eighth of `writeBufferSize`, at most 8 MiB. */
   readonly maxFileSize?: number | undefined;
-  /** Number of files that reads keep open. Default: 1,000 for all databases together, or fewer by `ulimit -n`. */
+  /** How many files are kept open for reads. Default: 1,000 shared by all databases, or fewer if `ulimit -n` is low. */
   readonly maxOpenFiles?: number | undefined;
   /** Bits for each key in the Bloom filter of a file; 0 for no filter. Default: 10. */
   readonly filterBitsPerKey?: number | undefined;
@@ -72,7 +72,7 @@ export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
     filterBitsPerKey: options.filterBitsPerKey,
     compression: typeof compression === "boolean" ? (compression ? "zstd" : "none") : compression,
     compressionLevel: options.compressionLevel,
-    // Defer `infoLog`. The store logs in the middle of an operation, which a callback that throws or writes would break.
+    // Call `infoLog` asynchronously. The store logs in mid-operation, where a callback must not throw or write.
     report: (line) => infoLog && clock.soon(() => infoLog(line)),
     acceptsRepaired: true,
   };

@@ -17,8 +17,8 @@ export function appliedOf(store: Store): Applied {
 }
 
 /**
- * Up to this log size, `open` copies the logged writes into a new log instead of flushing them, and `close` does not
- * flush either. Copying so little is faster than starting the worker thread.
+ * A write-ahead log of at most this size is not flushed to the store by `open` or `close`. `open` copies it into a new log
+ * instead, which is faster than starting the worker thread for a flush.
  */
 export const smallLogBytesMax = 256 * 1024;
 
@@ -30,9 +30,10 @@ export interface CheckedLog {
 }
 
 /**
- * Reads the writes after the sequence number `flushed`, up to the first missing one. Changes no file. Throws CORRUPTION
- * if a record shows that the missing write was synced. An unsynced write can be lost in a power cut, so the writes after
- * it are dropped; with `paranoidChecks`, they cause CORRUPTION instead.
+ * Reads the logged writes after the sequence number `flushed`, and stops at the first gap. Changes no file.
+ *
+ * A gap in unsynced writes is normal after a power cut, and the writes behind it are dropped. Throws CORRUPTION if the
+ * missing write was synced, or if `paranoidChecks` is set and later writes exist.
  */
 export function readCheckedLog(
   disk: Disk,

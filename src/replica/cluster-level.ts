@@ -74,7 +74,7 @@ export class ClusterLevel {
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
-    // If a member is not connected, take the level that the list of members contains for it.
+    // For a member that is not connected, fall back to the supported feature level recorded in the list of members.
     const old = list.filter((member) => (supportedBy(member.nodeId) ?? member.level ?? 1) < level);
     if (old.length > 0) return lasting(`upgrade the members that are too old: ${namesOf(old)}`);
     const away = list.filter(({ nodeId }) => supportedBy(nodeId) === undefined);
@@ -99,7 +99,7 @@ export class ClusterLevel {
 /** Why the level of the cluster cannot rise. */
 interface Obstacle {
   readonly text: string;
-  /** Whether the obstacle stays until a person changes something. */
+  /** True if an operator must act, for example upgrade a member, before the feature level can rise. */
   readonly isLasting: boolean;
 }
 

@@ -17,8 +17,8 @@ import { medianOffset } from "./median-offset.ts";
  */
 const clockEntryEveryMs = 60_000;
 /**
- * Replaces `clockEntryEveryMs` while leases exist. After a restart of all nodes the lease clock falls back, and so
- * extends each lease, by at most this many ms.
+ * While leases exist, an idle leader writes the lease clock to the log this often, in ms. After a restart of all nodes the
+ * clock resumes from the logged value, so a lease gains at most this much time.
  */
 const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
@@ -80,27 +80,24 @@ export class ClusterTime {
    */
   #leaseMs = 0;
   #atMs = 0;
-  /**
-   * Cached result of `#stopsAtMs`. Until this monotonic time, `#advance` need not check whether the lease clock has
-   * paused.
-   */
+  /** The lease clock is known to keep running until this monotonic time. It caches the result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
-   * When `check` last found the commit index advanced or the whole log committed (monotonic clock, in ms). `#commit` is
-   * the commit index at the last check.
+   * Used to pause the lease clock when commits stall. `#progressAtMs` is the last time (monotonic, in ms) at which the
+   * commit index had advanced or nothing was left to commit. `#commit` is the commit index at the last `check`.
    */
   #progressAtMs = 0;
   #commit = 0;
   /**
-   * `#toldMs` is the highest reading of the lease clock in a heartbeat sent or received in the term `#toldTerm`.
-   * `#toldAtMs` is the local monotonic time of that heartbeat.
+   * The highest lease clock reading seen in a heartbeat, sent or received. If this node becomes the leader, it resumes the
+   * clock no earlier than this. `#toldTerm` and `#toldAtMs` are that heartbeat's term and local monotonic time.
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * Whether the leader must propose a new offset between the lease clock and wall time before any other command. Set
-   * after an election and after a pause of the lease clock, because wall time has run on meanwhile.
+   * Whether the leader must resynchronize the cluster's wall time with a `clock` command before it proposes anything else.
+   * Wall time is derived from the lease clock, so it falls behind when that clock pauses, as in an election.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
@@ -127,8 +124,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the latest time (monotonic clock, in ms) since which a quorum, including this leader, has replied. Example:
-   * of three voters, the other two last replied at 5 and at 9. The result is 9.
+   * Returns when this leader last had contact with a quorum (monotonic clock, in ms). Example with three voters: the
+   * followers last replied at 5 and at 9. The leader and one follower are a quorum, so the result is 9.
    */
   quorumAtMs(nowMs = this.#options.clock.monotonicMs()): number {
     const { raft, nodeId } = this.#options;
@@ -254,8 +251,8 @@ export class ClusterTime {
   }
 
   /**
-   * Brings `#leaseMs` up to date, and notes whether this node serves as the leader. `nowMs` is the present time of the
-   * monotonic clock.
+   * On a serving leader, advances the lease clock to the monotonic time `nowMs`, or starts it in a new term. On any other
+   * node, resets `#servedTerm`.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -295,8 +292,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // The lease clock pauses while no quorum replies. Update it before recording this reply, or a pause that the reply
-    // ends would be counted as running time.
+    // Update the lease clock before recording this reply. In the other order, a preceding period without a quorum would go
+    // unnoticed, and the clock would not pause for it.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();

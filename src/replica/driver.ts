@@ -91,8 +91,8 @@ const applyTurnMs = 4;
  */
 const saveSliceSessions = 512;
 /**
- * Replaces `applySliceBytesMax` while client sessions are being saved for a memtable flush. It is lower, because each
- * applied entry may add one more session to save.
+ * The most bytes of entries applied at once while client sessions are being saved for a memtable flush. Each entry may
+ * change another session, so the limit is low to let the saving catch up.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -145,7 +145,7 @@ export class Driver {
   #readyTerm = 0;
   /** Confirmed reads whose index is not applied yet, in the order of their indexes. */
   #unreadable: ReadState[] = [];
-  /** The configuration when the driver last checked it. */
+  /** The last Raft configuration that the driver has seen. Used to detect a change of the members. */
   #configuration: Configuration;
   /** While this is true, a snapshot is replacing the state, and no entry may be applied. */
   #isInstalling = false;
@@ -170,7 +170,7 @@ export class Driver {
   #workerSlices = 0;
   /** The number of consecutive ticks in which the store blocked applying and its background worker made no progress. */
   #heldUpTicks = 0;
-  /** Ticks since the last report of the write rate to the store, and the last applied entry at that moment. */
+  /** The start of the current measurement of the write rate: how many ticks ago it was, and the applied index then. */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
 
@@ -305,8 +305,8 @@ export class Driver {
   }
 
   /**
-   * The last time (monotonic clock, in ms) at which this process is known not to have been suspended. Normally this is
-   * now. If the tick timer is overdue, it is the time of the last tick.
+   * Returns the current monotonic time in ms, unless the tick timer is overdue. Then the process may just have been
+   * suspended, and the time of the last tick is returned.
    */
   get workedAtMs(): number {
     const { clock, tickMs } = this.#options;
@@ -472,8 +472,7 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // Each entry applied in the previous iteration may have changed one client session. Save more sessions than that,
-        // so that the number of unsaved ones shrinks.
+        // Save sessions faster than applying changes them (at most one per entry), so that the flush can eventually start.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }

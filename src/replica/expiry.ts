@@ -8,8 +8,8 @@ import type { Driver } from "./driver.ts";
 /** Without a backlog, one `expire` command processes at most this many leases and keys. That takes about a millisecond. */
 const usualCount = 256;
 /**
- * With a backlog of expired leases and keys, an `expire` command may process this many per millisecond since the previous
- * one. This keeps the rate of expiry independent of commit latency.
+ * The rate at which a backlog of expired leases and keys is deleted, per ms. Each `expire` command is sized by the time
+ * since the previous one, so slow commits do not lower the rate.
  */
 const backlogCountPerMs = 80;
 
@@ -28,7 +28,7 @@ export class Expiry {
   readonly #options: ExpiryOptions;
   /** The log indexes of the `expire` commands that this leader has proposed and not yet applied, in order. */
   #pending: number[] = [];
-  /** When this leader last tried to propose an `expire` command, in ms on the cluster's lease clock. */
+  /** When this leader last proposed an `expire` command, in ms on the cluster's lease clock. */
   #proposedMs = 0;
   /** Whether the last `expire` command left expired leases or keys behind. While true, only one is in flight at a time. */
   #hasBacklog = false;

@@ -33,8 +33,8 @@ export class Freshness {
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * A heartbeat whose commit index this node has not applied yet. `atMs` is the time when it arrived. If it may have
-   * waited during a pause of this process, `atMs` is the time before the pause.
+   * The oldest heartbeat that this node has not caught up with. Once `commit` is applied, the state counts as up to date as
+   * of `atMs`: the heartbeat's arrival, or an earlier time if this process was suspended then.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -59,8 +59,8 @@ export class Freshness {
   /** Notes how far the log is committed. Called for each message of the leader that the core has accepted. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // Skip heartbeats with `commit` 0: the leader has no acknowledgement from this node yet, or has committed nothing in
-    // its term. `held`, the last committed entry on the leader's disk, can be higher than `commit`.
+    // A heartbeat with `commit` 0 says nothing about how far behind this node is, so skip it. In other heartbeats, `held`
+    // (the last committed entry on the leader's disk) may be ahead of `commit`, so use both.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
@@ -85,7 +85,7 @@ export class Freshness {
   }
 }
 
-/** `atMs` is minus infinity for something that has not happened yet, such as the first quorum of a new leader. */
+/** Returns the ms from `atMs` to `nowMs`, or "unknown" if `atMs` is minus infinity, which means "never". */
 function ageSince(atMs: number, nowMs: number): Age {
   return Number.isFinite(atMs) ? Math.max(0, nowMs - atMs) : "unknown";
 }

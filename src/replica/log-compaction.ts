@@ -7,8 +7,8 @@ export interface LogCompactionOptions {
   readonly persister: Persister;
   readonly store: LevelDB;
   /**
-   * How much of the log stays for followers that lack a few entries. These settings may change, so they are read at
-   * each use.
+   * How much of the Raft log is kept so that a lagging follower can catch up without a snapshot. Do not cache these limits:
+   * they may change while the server runs.
    */
   readonly limits: Pick<Limits, "logTailEntries" | "logTailBytes">;
   /**

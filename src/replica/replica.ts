@@ -42,8 +42,8 @@ import { decodeMessage } from "./peers/raft-messages.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * The memtable is flushed at the latest when the log has grown by this many times the memtable's maximum size. Some
- * commands grow the log but not the memtable, and only flushed entries can be dropped from the log.
+ * Forces a memtable flush once the Raft log has grown by this multiple of the memtable's maximum size. Otherwise commands
+ * that store nothing could grow the log for ever, because only flushed entries can be dropped from it.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -247,7 +247,7 @@ export class Replica {
     if (problem !== undefined) return problem;
     this.time.heard(message);
     this.history.heard(message);
-    // Only messages of the present leader tell how old this node's state is.
+    // Update the staleness estimate for stale reads, but only from messages of the current leader.
     if (message.term === this.raft.term && message.from === this.raft.leader) this.freshness.heard(message);
     return undefined;
   }

@@ -62,8 +62,8 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A slow sender of a snapshot is given up for a new leader only after this many times its slowest response time. Example:
- * after 12 s if its slowest reply took 3 s.
+ * A snapshot's sender counts as unresponsive only after this multiple of its slowest reply so far: after 12 s if that reply
+ * took 3 s. Only then may a new leader take over a transfer that has had no errors.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -141,7 +141,7 @@ class Transfer {
   #waitingBytes = 0;
   #crc = 0;
   #loggedAtMs: number;
-  /** `#waitUntil` sets this function. A call makes `#waitUntil` check its condition again. */
+  /** Wakes the pending `#waitUntil`, so that it checks its condition again. */
   #wake: () => void = () => {};
   #isInstalled = false;
   /**
@@ -172,8 +172,8 @@ class Transfer {
   }
 
   /**
-   * Called when the node `from` offers the state, too. Ends this transfer if the node that sends the state is silent.
-   * The next offer then starts a transfer from `from`.
+   * Called when `from` offers a snapshot during this transfer. If `from` is another node and the current sender is
+   * unresponsive, aborts the transfer, so that the next offer can start a new one.
    */
   replaceBy(from: NodeId): void {
     const { clock, silentMs } = this.#options;

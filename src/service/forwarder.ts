@@ -46,7 +46,10 @@ export class Forwarder {
     return this.#options.leader() !== undefined;
   }
 
-  /** Forwards a command to the leader. `command` is the encoded command, a view into the receive buffer `chunk`. */
+  /**
+   * Forwards a command to the leader. Refuses it with ErrWrongLeader if `caller.mayForward` is false or no leader is known.
+   * `command` is the encoded command, a view into the receive buffer `chunk`.
+   */
   propose(caller: Caller, command: Bytes, chunk: Bytes): void {
     const leader = caller.mayForward ? this.#options.leader() : undefined;
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
@@ -222,8 +225,8 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // Relay only permanent refusals. Turn the others into ErrWrongLeader, so that the client retries. NoKeyValue is not
-    // permanent here: it means that the leader's build is too old to decode the request, and the leader may change.
+    // Pass a permanent refusal on to the client; report anything else as ErrWrongLeader, so that the client retries.
+    // NoKeyValue (undecodable request) is retried, too: this leader's build is too old, but the next one's may not be.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

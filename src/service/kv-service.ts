@@ -45,14 +45,14 @@ interface Behind {
 }
 
 /**
- * Answers the requests of clients that read, write or watch keys. This class does not depend on a network protocol.
+ * Answers the requests of clients that read, write or watch keys, independently of the network protocol.
  *
- * Clients may send requests to any member. A member that does not lead forwards commands to the leader. It answers reads
- * itself: it asks the leader for a log index, and waits until it has applied the log up to this index. The leader answers
- * reads after a quorum has confirmed that it still leads.
+ * The leader proposes commands, and answers reads after a quorum has confirmed that it still leads. Other members refuse
+ * both with ErrWrongLeader, unless the request has `mayForward`. Then they forward a command to the leader, and answer a
+ * read themselves once they have applied the leader's read index. Stale reads, and reads at a revision that the member has
+ * reached, need no leader.
  *
- * All reads that arrive in one turn of the event loop share one ReadIndex request to the leader, or one confirmation by the
- * quorum. In each turn the service spends only a few milliseconds on answers to reads.
+ * All reads of one turn of the event loop share one ReadIndex round. Answering reads takes only a few ms per turn.
  */
 export class KvService {
   readonly watches: Watches;
@@ -83,9 +83,10 @@ export class KvService {
   }
 
   /**
-   * Proposes a command of a client, or forwards it to the leader. The client gets its answer when the command is applied.
-   * `bytes` is the encoded command, a view into the receive buffer `chunk`. The service copies the command if the chunk is
-   * much larger.
+   * Proposes a client's command, and answers when it is applied. A node that does not lead forwards the command if
+   * `caller.mayForward` is set, and otherwise refuses it.
+   *
+   * `bytes` is the encoded command, a view into the receive buffer `chunk`. It is copied if `chunk` is much larger.
    */
   propose(caller: Caller, command: Command, bytes: Bytes, chunk: Bytes): void {
     const { driver, clock, forwarder } = this.#options;
@@ -175,8 +176,8 @@ export class KvService {
   }
 
   /**
-   * How many requests of one connection may wait for an answer. When so many wait, this node reads no more input from the
-   * connection. The number is lower while many reads wait.
+   * The backpressure limit: this node stops reading from a connection that has this many unanswered requests. The limit is
+   * lower while the node has a backlog of reads.
    */
   get openRequestsMax(): number {
     return this.#ready.count > unansweredReadsMax ? openRequestsMaxWhenBehind : openRequestsMax;
@@ -188,10 +189,8 @@ export class KvService {
   }
 
   /**
-   * Called once per turn of the event loop. First proposes all pending lease renewals as one command.
-   *
-   * Answers reads that earlier turns of the event loop had no time for. Then handles all new reads together: a leader asks a
-   * quorum to confirm that it still leads, and any other node asks the leader for a log index.
+   * Called at the start of each turn of the event loop. Proposes the pending lease renewals as one command, and answers
+   * reads left over from earlier turns. Then starts one ReadIndex round for all new reads.
    */
   turnBegins(): void {
     this.#startRenewals();

@@ -102,8 +102,8 @@ export class MemberRequests {
   }
 
   /**
-   * Runs the request that waits in `#confirming` under the number `context`. Called when a quorum has confirmed that this
-   * node leads. Returns false when the number belongs to a request of KvService.
+   * Called when a quorum has confirmed this node's leadership for `driver.readIndex(context)`. Runs the membership request
+   * that waited for this. Returns false if `context` belongs to `KvService` instead.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

@@ -156,10 +156,7 @@ export class ReadRotation<Read extends Sourced> {
   }
 }
 
-/**
- * At most this many reads of one connection are answered before the next connection is served. A value of `largeReadBytes`
- * or more uses up the whole share.
- */
+/** A connection's turn in the round-robin ends after this many reads, or after one value of at least `largeReadBytes`. */
 const shareReads = 16;
 const largeReadBytes = 4096;
 /**

@@ -109,9 +109,7 @@ export class ReadyReads {
     }
   }
 
-  /**
-   * Answers a range read with one page. Reports its size as Infinity, so that `ReadRotation` moves to the next connection.
-   */
+  /** Answers a range read with one page. Returns Infinity as its size, to end the connection's turn in the round-robin. */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
     const { revision, bytesMax } = read.range;

@@ -120,7 +120,7 @@ export class Replies {
     return connection.begin(frameKind.reply, method, requestId);
   }
 
-  /** Drops the answer that `beginRead` has begun. The caller then sends another one. */
+  /** Discards the partly written reply that `beginRead` has started, so that the caller can send an error instead. */
   cancel({ connection }: ReplyTo): void {
     connection.cancel();
   }

@@ -32,8 +32,8 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * Requests for snapshot pieces are queued to enforce `snapshotBytesPerSecondMax`. While this many are queued, further ones
- * from clients get ErrBusy. Only a few clients can fetch snapshots at once, so this is enough.
+ * Bounds the queue of requests for snapshot pieces that wait for the rate limit (`snapshotBytesPerSecondMax`). At this
+ * length, further requests from clients get ErrBusy. Only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
@@ -47,7 +47,10 @@ export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
  * from the connection until it has answered half of the requests.
  */
 export const openRequestsMax = 2_048;
-/** Replaces `openRequestsMax` under overload: while the server has more than `unansweredReadsMax` reads queued. */
+/**
+ * The limit of unanswered requests per connection while the server is overloaded, that is, has more than
+ * `unansweredReadsMax` reads queued.
+ */
 export const openRequestsMaxWhenBehind = 16;
 export const unansweredReadsMax = 1_024;
 /**

@@ -286,7 +286,7 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * A member that reads a snapshot needs the log entries after the snapshot next. The log keeps these entries for the member
- * only while the whole log is smaller than this many bytes plus twice the size of the snapshot.
+ * Limits how far the Raft log may grow for a member that is fetching a snapshot: to this many bytes plus twice the
+ * snapshot's size. Beyond that, the log is compacted even though the member will need its entries.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

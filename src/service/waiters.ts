@@ -4,10 +4,7 @@ import type { EntryId } from "../raft/types.ts";
 
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
 export interface Waiter<Reply> extends EntryId {
-  /**
-   * Undefined once the request has timed out. The first waiter of a log entry stays even then, so that a retry can `join`
-   * it.
-   */
+  /** Sends the answer. Undefined after a timeout, if the waiter is kept only so that a retry can find its log entry. */
   reply: Reply | undefined;
   readonly deadlineMs: number;
   readonly session: SessionStamp | undefined;

@@ -68,7 +68,7 @@ async function deleteKeys(
     }
   } catch (error) {
     if (done === 0) throw error;
-    // Earlier keys are already deleted. Exit with `unknown`, because the error's own status could mean "nothing changed".
+    // The command failed after it had deleted some keys. Exit with `unknown`, so that scripts do not assume "no change".
     context.stderr.write(
       `${describeError(error)}\nkvraft: only the first ${done} of ${keys.length} keys are surely deleted; ` +
         "repeat the command for the rest\n",

@@ -83,5 +83,5 @@ async function write(
   }
 }
 
-/** An export tries to update its progress line only once per this many keys, because each try reads the clock. */
+/** An export refreshes its progress line at most once per this many keys, to avoid reading the clock for every key. */
 const progressKeys = 1000;

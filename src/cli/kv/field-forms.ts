@@ -16,8 +16,8 @@ export function formsOf(name: string): readonly FieldForm[] {
 }
 
 /**
- * Returns the one of `forms` (such as `key`, `keyBase64`, `keyHex`) that is present in a JSON object according to `has`,
- * or undefined if none is. Throws a KvraftError (USAGE) if several are present.
+ * A JSON object may give a field in one of several encodings (`forms`), such as `key`, `keyBase64` or `keyHex`. Returns the
+ * one for which `has` is true, or undefined. Throws a KvraftError (USAGE) if there are several.
  */
 export function formOf(forms: readonly FieldForm[], has: (name: string) => boolean): FieldForm | undefined {
   const [form, second] = forms.filter(({ name }) => has(name));

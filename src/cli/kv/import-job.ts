@@ -36,7 +36,7 @@ export class ImportJob {
   nextLine: number;
   /** The number of keys imported so far. */
   keys = 0;
-  /** The number of keys skipped because they have a lease. Leases are not imported, so such keys could stay for ever. */
+  /** The number of keys skipped because they have a lease. Imported without their lease, they might never be deleted. */
   skipped = 0;
   readonly #inFlight: Batch[] = [];
   #puts: ImportedPut[] = [];

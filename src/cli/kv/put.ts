@@ -90,8 +90,8 @@ export const putCommand: Command = {
 };
 
 /**
- * Stores the value if the key was last changed at the revision `wanted`, which is 0 for a missing key. Returns the new
- * revision, or undefined when the condition is false.
+ * Stores the value only if the key was last changed at the revision `wanted`. With 0, the key must not exist. Returns the
+ * new revision, or undefined if nothing was stored.
  */
 async function putIf(
   client: Client,

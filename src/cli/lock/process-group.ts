@@ -59,7 +59,7 @@ export class ProcessGroup {
       this.#guard?.stdin.write(line);
       await this.#guard?.stdin.flush();
     } catch {
-      // The watchdog shell (see `startGuard`) was killed. The child process can run without it.
+      // Ignore the error: somebody has killed the watchdog shell (see `startGuard`), and the child can run without it.
     }
   }
 

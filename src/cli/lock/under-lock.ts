@@ -99,8 +99,8 @@ async function awaitLock(
     return await acquire(stop.signal);
   } catch (error) {
     stop.signal.throwIfAborted();
-    // Report "not-done", because the exit status for "unknown" (5) would mean that the user's program has run. If the
-    // failed request did add this client to the lock's queue, that entry expires with its lease.
+    // Turn the outcome `unknown` into `not-done`, so that the exit status shows that the user's program did not run. If the
+    // failed request did join the lock's queue, that entry expires with its lease.
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;
@@ -129,8 +129,8 @@ async function runProgram(
     if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
     if (!lock.signal.aborted) return await group.exited;
     stderr.write(`kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}\n`);
-    // A client that cannot renew its lease reports the loss after `trustedShare` of the TTL. Stop the child within the
-    // rest of the TTL, before the servers can give the lock to another client.
+    // The lock is reported lost shortly before its TTL runs out (at the fraction `trustedShare`). Kill the child within the
+    // remaining time, before the servers can give the lock to another client.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

@@ -54,7 +54,10 @@ export async function changeWhenCaughtUp(
   }
 }
 
-/** A `WantedChange` with its names resolved to nodes. `coming` lists the future voters, `going` the nodes to remove. */
+/**
+ * A requested membership change, with the user's names looked up in the list of members. `coming` lists the nodes to
+ * promote, and `going` the nodes to remove.
+ */
 interface Found {
   readonly promote: readonly FoundNode[];
   readonly replace: readonly { readonly old: FoundNode; readonly new: FoundNode }[];

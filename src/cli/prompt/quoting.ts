@@ -126,9 +126,7 @@ export function quotedBytesMax(bytes: Bytes): number {
 export function writeQuoted(bytes: Bytes, target: DataView, start: number): number {
   const isText = isUtf8(bytes);
   let at = start;
-  /**
-   * The index in `bytes` just after the latest unprintable multi-byte character. All bytes of that character are escaped.
-   */
+  /** Bytes before this index must be escaped, because they continue an unprintable multi-byte character. */
   let escapedEnd = 0;
   target.setUint8(at++, doubleQuote);
   for (let index = 0; index < bytes.length; index++) {

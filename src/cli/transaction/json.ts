@@ -113,8 +113,7 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // `argumentsMin` of a condition excludes the key, because a range may replace it. Without a range, require the key
-    // too.
+    // A condition without a range needs a key argument, which `argumentsMin` does not count.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)

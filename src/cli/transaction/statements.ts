@@ -27,7 +27,8 @@ import { decodeArgument } from "../output.ts";
 interface Line extends Syntax {
   readonly names: readonly string[];
   /**
-   * The entries of `names` that hold a number or a word, not bytes. They have no `...Hex` or `...Base64` variant in JSON.
+   * The statement's JSON fields that hold a number or a keyword. Unlike keys and values, they have no `...Hex` or
+   * `...Base64` variant.
    */
   readonly plainNames: readonly string[];
 }

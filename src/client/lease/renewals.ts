@@ -39,8 +39,8 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // If the grant was slow, the first renewal may be overdue. Still wait an eighth of the interval, so that many such
-    // leases can be renewed in one request.
+    // Schedule the first renewal one interval after the grant was sent, but at least an eighth of an interval from now.
+    // That minimum lets leases whose grants were slow share one renewal request.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }

@@ -47,7 +47,7 @@ export class Acquisition {
   readonly #deadlineMs: number;
   /** The name of the call in error messages. */
   readonly #name: string;
-  /** True once the call has found another key ahead of its own. It then retries after temporary errors, up to `waitMs`. */
+  /** True once the call has found the lock taken. From then on it retries after temporary errors, until `waitMs` is over. */
   #isWaiting = false;
 
   constructor(
@@ -93,8 +93,8 @@ export class Acquisition {
   }
 
   /**
-   * Joins the lock's queue: one transaction grants a lease and puts this call's key. It reports only whether the queue
-   * was empty (`isAlone`), not its keys, because the servers keep only small results for retries.
+   * Joins the lock's queue with one transaction, which grants a lease and puts this call's key. `isAlone` means that the
+   * queue was empty. The transaction does not return the queue, because the servers keep only small results for retries.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;

@@ -1,10 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/**
- * A client starts to reuse keys for a lock after it has taken that lock this many times. Until then, each key ends with
- * the id of its own lease.
- */
+/** After taking the same lock this many times, a client reuses its old keys in the lock's queue: see `SpareKeys`. */
 const newKeysMax = 8;
 /** Memory limits: spare keys are kept for the `locksMax` most recently used locks, at most `keysPerLockMax` for each. */
 const locksMax = 1024;

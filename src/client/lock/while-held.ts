@@ -12,8 +12,8 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * The `else` branch of a `whileHeld` write: granting the same lease twice fails with `ErrLeaseExists`, which the client
- * reports as `LockLost`. A false `isTrue` is not enough, because a retried write may get back only its status.
+ * Operations that always fail with `ErrLeaseExists`, by granting one lease twice. A `whileHeld` write runs them when its
+ * lock is lost. The loss must show in the status, because a retry may get the status without the results.
  */
 const failure = [grant, grant];
 

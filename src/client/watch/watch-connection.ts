@@ -16,11 +16,11 @@ import { type Failure, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type WatchEvent } from "./watch-event.ts";
 
-/** The interval of the health check, in ms. Each check asks the server of the watches how out of date its data is. */
+/** How often, in ms, the client checks the health of the server that it watches, by asking how stale its data is. */
 const checkEveryMs = 500;
 /**
- * The watches move to another server after this many failed health checks in a row. A timeout instead of a count would
- * blame the server when the client process itself was suspended.
+ * The watches move to another server after this many failed health checks in a row. Counting checks, rather than elapsed
+ * time, avoids a false alarm after the client process was suspended.
  */
 const badChecksMax = 3;
 /** A server fails the health check if its data is more than this many ms out of date: it has no leader, or lags badly. */

@@ -60,8 +60,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command. All the work happens in `finish`. As an `Execution` it reports its cost, which lets the state
- * machine pause in a long series of such commands instead of blocking the event loop.
+ * Applies a `renew` command, entirely in `finish`. It is an `Execution` only in order to report its cost, so that the state
+ * machine can yield to the event loop during a long series of renewals.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;

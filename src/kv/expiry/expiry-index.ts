@@ -14,7 +14,7 @@ import { expiryPrefix } from "../keys.ts";
 import type { Store } from "../store.ts";
 
 const keyOffset = 9;
-/** The index rounds an expiry time down by at most the key's remaining time to live divided by this number. */
+/** The precision of the expiry index: it rounds an expiry time down by at most 1/16 of the key's remaining time to live. */
 const spansPerTtl = 16;
 
 /** The lowest possible key of the expiry index. A scan starts here when the first row is not known. */
@@ -80,7 +80,10 @@ export function keyOfRow(row: Bytes): Bytes {
   return row.slice(keyOffset);
 }
 
-/** Whether the wall time `expires` lies in the time span of the expiry index row with the key `row` and this `value`. */
+/**
+ * A row of the expiry index stands for an interval of expiry times. Returns whether `expires` lies in that interval. `row`
+ * and `value` are the row's key and value in the store.
+ */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);
   return afterMs >= 0 && afterMs < 2 ** value[0]!;

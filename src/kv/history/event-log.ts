@@ -15,9 +15,12 @@ import {
   writeRowHead,
 } from "./event-row.ts";
 
-/** One row of the store holds the events of at most this many revisions. */
+/** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
-/** A new row of events starts when the current one describes this many bytes of writes, or is `rowMsMax` old. */
+/**
+ * A batch (row) of events is closed when the keys and values that its events changed total about this many bytes, or when
+ * it is `rowMsMax` old. Automatic compaction measures the history's size and age per row, so rows must be small.
+ */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
 /** The approximate maximum size of an encoded row of events. A row with a single event may be larger. */
@@ -59,7 +62,7 @@ export class EventLog {
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
   /** The number of complete revisions in `#row`. */
   #revisions = 0;
-  /** The newest revision with more than one event. `#begin` uses it to detect that a new row starts in mid-revision. */
+  /** The newest revision that changed several keys. If a new row of events starts at it, that row is a continuation. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;

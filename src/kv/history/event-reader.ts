@@ -49,7 +49,10 @@ export function lastRow(store: Store): EventRow | undefined {
   }
 }
 
-/** Returns the position and header of the row of events for `revision` (see `seekRow`); undefined if there are no rows. */
+/**
+ * Finds the stored row of events that covers `revision` (see `seekRow`), and returns its position and header. Returns
+ * undefined if there are no rows.
+ */
 export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
   seekRow(iterator, revision);
   const found = rowAt(iterator);
@@ -124,7 +127,7 @@ function seekRow(iterator: StoreIterator, revision: number): void {
   if (!iterator.valid() || eventRowPlace(iterator.key()) === undefined) iterator.seek(key);
 }
 
-/** Moves to the last key before this one. */
+/** Positions `iterator` at the last key that is less than `key`. */
 function seekBefore(iterator: StoreIterator, key: Bytes): void {
   iterator.seek(key);
   if (iterator.valid()) iterator.prev();

@@ -31,7 +31,9 @@ export interface RowHead {
   readonly bytesBefore: number;
 }
 
-/** Identifies a row of events: its first revision, and a part number, which is above 0 if the row continues a revision. */
+/**
+ * Identifies a stored row of events by its first revision. If one revision needs several rows, `part` numbers them from 0.
+ */
 export interface RowPlace {
   readonly revision: number;
   readonly part: number;

@@ -13,7 +13,7 @@ import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
 
 export const leaseIdBytes = 8;
-/** The lease id that a transaction's comparison sees for a key without a lease. */
+/** The placeholder id for "no lease", used when a transaction compares the lease of a key. */
 export const noLease = "0000000000000000";
 
 export interface LeaseTimes {

@@ -15,11 +15,11 @@ export interface Change {
   /** Undefined when the key is deleted. */
   readonly value: Bytes | undefined;
   readonly lifetime: Lifetime;
-  /** Whether the transaction has deleted the key before it put this value. Then the key counts as newly created. */
+  /** True if the transaction deleted the key and then put it again. The key's `created` and `count` then start afresh. */
   readonly isNewLife: boolean;
   /** Whether the key existed before the transaction. Undefined if that has not been looked up. */
   readonly isStored: boolean | undefined;
-  /** Later changes have higher numbers. */
+  /** The position of this change in the transaction: later changes have higher numbers. */
   readonly order: number;
 }
 

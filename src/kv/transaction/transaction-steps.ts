@@ -123,7 +123,7 @@ export class TransactionSteps {
     yield;
     if (keys instanceof Uint8Array) {
       this.#visit();
-      // To read only the value takes less time than to read the whole record.
+      // Fast path: a comparison of the value does not need the key's metadata.
       if (comparison.subject === "value") return isValueTrue(comparison, before.get(keys));
       return isTrueFor(comparison, before.getRecord(keys));
     }
@@ -209,8 +209,8 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Skip the read if no key has an expiry, which is always so below feature level 3. Older builds do not make this read,
-    // and all replicas must charge the same bytes against `readBytesMax`.
+    // Do not read the key's old expiry if no key has one. This keeps replicas in agreement below feature level 3: older
+    // builds lack this read, so it could make only the newer ones exceed `readBytesMax`.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 

@@ -59,14 +59,17 @@ const nodesMax = 256;
  */
 interface Applicant {
   readonly start: ProcessStart;
-  /** The peer's previous process, whose Raft messages this node accepted. It is accepted again if the new one is refused. */
+  /**
+   * The peer's previous process, if this node was accepting its Raft messages. If the new process fails the checks, this
+   * node falls back to the previous one.
+   */
   readonly earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * Earlier starts of the peer that members remember, by boot id. The new process has yet to confirm that its data folder
-   * lists them.
+   * Earlier starts of the peer that its data folder must list, by boot id. Members remember these starts, so a folder that
+   * lacks one is a copy or was rolled back. Holds only those that the peer has not confirmed yet.
    */
   readonly toProve: Map<string, Boot>;
   /** The members that have not yet replied to the `ask-member` request about this peer. */
@@ -87,8 +90,8 @@ interface NodeProcesses {
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Starts of the peer that this node learned of only after it had accepted the peer's current process. That process has
-   * yet to confirm that its data folder lists them.
+   * Pending rollback checks for a peer that is already accepted: earlier starts of the peer that this node learned of late.
+   * The peer must still confirm that its data folder lists them.
    */
   readonly lateProofs: Map<string, Boot>;
 }
@@ -186,7 +189,7 @@ export class Admission {
         waits(from);
         return;
       case "refused":
-        // The sender refuses this process. `MemberBoots` handles such a refusal.
+        // Nothing to do here: `MemberBoots` handles a peer's message that it refuses this node.
         return;
     }
     this.#schedule();
@@ -298,8 +301,8 @@ export class Admission {
   }
 
   /**
-   * Asks a peer's new process whether its data folder lists the earlier starts in `toProve`, with retries. Moves on to
-   * the phase `sync` when all are confirmed.
+   * Checks that a peer's data folder was not rolled back: asks the peer, with retries, whether the folder lists the earlier
+   * starts in `toProve`. When all are confirmed, the phase `sync` begins.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -355,8 +358,8 @@ export class Admission {
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // Skip a start that is newer than the peer's current process, whose folder cannot list it. The newer process is
-    // checked when it connects.
+    // If `boot` is a later start than the peer's accepted process, the peer has restarted since. That is no sign of a
+    // rollback, and the new process is checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -374,8 +377,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // The peer that was just accepted may know of starts of other nodes that this node has missed. Ask it about each node
-    // that is already accepted or is in the last phase of its check.
+    // Ask the newly accepted peer what it remembers of the other nodes: it may reveal a rollback that this node has missed.
+    // Skip nodes whose check has not reached the phase `members`; that phase asks by itself.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -397,8 +400,9 @@ export class Admission {
   }
 
   /**
-   * Compares a process with what a member remembers of its node. If the process breaks a rule of boot-rules.ts, refuses
-   * it and returns false. Otherwise adds to `toProve` the boots (starts of the node) that its data folder must list.
+   * Checks a peer's process for a copied or rolled-back data folder, using what a member remembers of that peer. On a
+   * mismatch, refuses the process and returns false. Otherwise adds the peer's remembered starts to `toProve`, for the peer
+   * to confirm.
    */
   #passes(
     nodeId: NodeId,

@@ -37,7 +37,7 @@ interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /** `term` as of the last write of this file that has started (`writtenTerm`) and that has been synced (`durableTerm`). */
+  /** Track the saving of `term`: `writtenTerm` is the value last handed to the disk, `durableTerm` the value last synced. */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -64,10 +64,7 @@ const nodesMax = 128;
 export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
-  /**
-   * `#noted` rises by 1 whenever a peer's `boot` or `term` changes. `#durable` is its value as of the last synced write,
-   * so the two differ while such a change is not on disk.
-   */
+  /** Change counters. `#noted` counts the changes of any peer's `boot` or `term`, and `#durable` those that are on disk. */
   #noted = 0;
   #durable = 0;
   #isIndexNew = false;
@@ -131,16 +128,16 @@ export class BootMemory {
   }
 
   /**
-   * Writes to the Raft log are numbered. This is the number of one that is known to have been durable, or 0. A log that
-   * ends before it was rolled back or has lost files.
+   * The serial number of a write to the Raft log that is known to have been synced, or 0. If the log lacks this write, it
+   * was rolled back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
   }
 
   /**
-   * Sets the function that returns the number of the last durable batch of this node's log. From now on each write to
-   * the file `admitted` contains this number.
+   * Makes every later save of the file `admitted` record where the Raft log ends, so that a rollback of the log can be
+   * detected. `lastBatch` returns the serial number of the log's last synced write.
    */
   followLog(lastBatch: () => number): void {
     this.#lastBatch = lastBatch;
@@ -173,10 +170,7 @@ export class BootMemory {
     return false;
   }
 
-  /**
-   * Notes that the other node has the log up to this index on its disk, and that the log is committed up to there. The
-   * next `flush` writes this index.
-   */
+  /** Records that a peer has stored the committed log entries up to `index`. The next `flush` saves this to disk. */
   noteIndex(nodeId: NodeId, index: number): void {
     const known = this.#nodes.get(nodeId);
     if (known === undefined || known.index >= index) return;
@@ -271,7 +265,7 @@ function encodeSlot({ write, logBatch, nodes }: Slot): Bytes {
   return writer.take();
 }
 
-/** Returns undefined when the slot was never written, or only in part. */
+/** Decodes one of the two copies (slots) in the file `admitted`. Returns undefined if it is blank or torn. */
 function decodeSlot(path: string, bytes: Bytes): Slot | undefined {
   if (bytes.length < slotBytes || readU32(bytes, 0) !== magic) return undefined;
   if (crc32(bytes.subarray(8), magic) !== readU32(bytes, 4)) return undefined;

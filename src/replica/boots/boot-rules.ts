@@ -59,8 +59,8 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
 }
 
 /**
- * Whether a node whose latest start is `own` can have `other` in its history. Starts are numbered in order, so `other`
- * must have a lower number or be the same start.
+ * Whether `other` could be in the list of starts of a node whose latest start is `own`: it has a lower number, or is `own`
+ * itself.
  */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);

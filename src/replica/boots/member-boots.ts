@@ -73,7 +73,7 @@ export class MemberBoots {
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /** The term in which `#propose` last succeeded. A leader runs it again in each new term. */
+  /** The last term in which this leader replicated the members' latest starts (`#propose`). A new term repeats that. */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -145,8 +145,9 @@ export class MemberBoots {
   }
 
   /**
-   * Called when a peer refuses this node's data folder as copied or rolled back. The node stops and marks its folder as
-   * unusable if a majority of the voters refuses, or if `isFinal`: the peer is a leader that has committed in its term.
+   * Called when a peer reports that this node's data folder is a copy or was rolled back. If a majority of the voters says
+   * so, this node marks its folder as unusable and stops. With `isFinal` one report is enough, because it comes from a
+   * leader that has committed in its term.
    */
   refusedBy(nodeId: NodeId, isFinal: boolean, text: string): void {
     const { raft, nameOf, log } = this.#options;
@@ -225,7 +226,7 @@ export class MemberBoots {
    */
   tick(): void {
     this.#admission.tick();
-    // Propose on the timer, not in `turn`. Even a refused proposal schedules the driver, which calls `turn`: a busy loop.
+    // A leader replicates the members' latest starts once per term, and again when an update is pending.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -256,7 +257,7 @@ export class MemberBoots {
   #admitted(nodeId: NodeId, boot: Boot): void {
     this.#isProposalDue = true;
     const { links, admitted, driver, isMember } = this.#options;
-    // There is no log line for a node that is no member. Any process can invent node ids, and could fill the log.
+    // Log this only for members. Otherwise a process with invented node ids could flood the log.
     if (isMember(nodeId)) this.#news.tell(`admitted start ${boot.number} (${boot.id}) of node ${nodeId}`);
     // Close any connections to the peer's previous processes. Nothing is sent on them any more, so this node might never
     // notice that they are dead.
@@ -287,7 +288,7 @@ export class MemberBoots {
         ...nobody,
         boots: encodeBoots(boots),
       });
-      // The proposal is refused when the leader has too much to do. Then the next tick tries again.
+      // An overloaded leader refuses the proposal. The next tick retries it.
       if (!driver().start(writer.take()).ok) return;
     }
     this.#isProposalDue = false;
@@ -312,7 +313,7 @@ export class MemberBoots {
     const { clock, links } = this.#options;
     if (this.#toldProcesses.size >= noticedNodesMax) this.#toldProcesses.clear();
     if (links.send(nodeId, bootId, { kind: "refused", text })) this.#toldProcesses.add(bootId);
-    // The process must read the message before its connection is closed, or the message may be lost.
+    // Delay the disconnect, so that the refused peer has time to read the reason.
     clock.after(hangUpAfterMs, () =>
       links.hangUp(nodeId, (id) => id === bootId, "its data folder went back in time"),
     );

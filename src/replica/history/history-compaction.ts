@@ -13,7 +13,7 @@ import { RevisionsInUse } from "./revisions-in-use.ts";
 
 export interface HistoryCompactionOptions {
   readonly clock: Clock;
-  /** These settings may change, so they are read at each use. */
+  /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
   readonly history: History;
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
@@ -23,17 +23,17 @@ export interface HistoryCompactionOptions {
 }
 
 /**
- * How many times per `History.leastMs` (a minute) the leader checks for revisions to compact. Each check reads some rows
- * of the store.
+ * The leader checks for revisions to compact every 5 s: this many times per `History.leastMs`, which is a minute. Each
+ * check reads some rows of the store.
  */
 const looksPerLeast = 12;
-/** Clients that read old revisions delay the compaction by at most this many times `History.leastMs`: 10 minutes. */
+/** Readers of old revisions can postpone their compaction by at most this many minutes (units of `History.leastMs`). */
 const heldLeasts = 10;
-/** Clients that read old revisions delay the compaction only until the history has this many times `History.bytes`. */
+/** Once the history exceeds its size limit (`History.bytes`) by this factor, even revisions in use are compacted. */
 const heldBytesFactor = 2;
 /**
- * A new leader does not know which revisions the clients of the old leader were reading. So it treats all revisions as in
- * use for this fraction of `History.leastMs` (a minute), which gives the clients time to reconnect and read again.
+ * After an election, the leader treats all revisions as in use for this many minutes (units of `History.leastMs`). It
+ * cannot know which revisions clients are reading until they have reconnected.
  */
 const newLeaderLeasts = 0.5;
 
@@ -54,7 +54,7 @@ export class HistoryCompaction {
   #lookedAtMs = 0;
   /** The last term in which this node has led, and the time at which it began to lead. */
   #leading = { term: 0, sinceMs: 0 };
-  /** The last error of the store, which is logged only once. */
+  /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
   /** The value of `compactRevision` when `#freeSpace` last requested a memtable flush, and the time of that request. */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };

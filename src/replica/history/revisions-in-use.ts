@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
 
-/** The number of time buckets in the sliding window of `RevisionsInUse`. Each holds the lowest revision read in its time. */
+/** `RevisionsInUse` divides its sliding time window into this many buckets. */
 const parts = 8;
 
 /**

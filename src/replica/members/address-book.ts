@@ -3,10 +3,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { Member } from "./members.ts";
 import { peerAddressIn } from "./profile.ts";
 
-/**
- * Remembers that a member was found at `address`, while the list of members had another address for it: `listed`. Since then
- * the member may have moved again.
- */
+/** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
   /** The member's peer address in the list of members when this note was made. The note is ignored once that changes. */
   readonly listed: string;

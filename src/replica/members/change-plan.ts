@@ -81,8 +81,8 @@ function problemOf(members: Members, { promote, remove, replace }: ChangeMembers
 }
 
 /**
- * Returns a problem when the member no longer has the address that the request gives for it. The caller may mean
- * another member, which has this address now.
+ * Returns an error text if the request names a member by an address that it no longer has. The operator may mean whichever
+ * member has that address now.
  */
 function problemOfAddress(members: Members, { nodeId, address }: NamedMember): string | undefined {
   const found = members.list.find((member) => member.nodeId === nodeId);

@@ -125,9 +125,7 @@ export class Peer {
     return this.#mayUse(purposeOf(message));
   }
 
-  /**
-   * Whether the process with this boot id (each start of a node has its own) has answered on the control connection.
-   */
+  /** Whether the outgoing control connection leads to the peer process identified by `bootId`. */
   isDialled(bootId: string): boolean {
     return this.#isVerified.control && this.#boots.control === bootId;
   }
@@ -152,7 +150,7 @@ export class Peer {
     }
   }
 
-  /** Whether the node has answered on the control connection. */
+  /** Whether the control connection is established, and its handshake has confirmed the peer's node id. */
   get isMet(): boolean {
     return this.#isVerified.control;
   }
@@ -234,8 +232,8 @@ export class Peer {
     // Ignore the loss of a connection that was not in use, for example because the wrong node answered.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // Start checking whether the peer has exited. An exit drops both connections, so watching one is enough. Skip this
-    // after a timeout: the cause may be a partition, in which the next dial may also be reported as refused.
+    // Start detecting whether the peer's process has exited; one of its two connections is enough for that. Not after a
+    // timeout (`wasSilent`): a network partition could then be mistaken for an exit.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }

@@ -65,17 +65,14 @@ export class Peers {
     return this.#peers.get(nodeId)?.isMet === true;
   }
 
-  /**
-   * Whether the process with this boot id (each start of a node has its own) has answered at the address that this node
-   * dials.
-   */
+  /** Whether the outgoing control connection to `nodeId` leads to the process identified by `bootId`. */
   isDialled(nodeId: NodeId, bootId: string): boolean {
     return this.#peers.get(nodeId)?.isDialled(bootId) ?? false;
   }
 
   /**
-   * Sends at once to the process with this boot id (each start of a node has its own). Returns false when that process
-   * has not answered at the address that this node dials.
+   * Sends a message at once to the process of `nodeId` that `bootId` identifies. Returns false if there is no outgoing
+   * connection to that process, or its queue is full.
    */
   tellProcess(nodeId: NodeId, bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     return this.#peers.get(nodeId)?.tellProcess(bootId, method, write) ?? false;

@@ -6,7 +6,7 @@ import { memberWaitersMax } from "../service-limits.ts";
 export interface PendingRequest {
   readonly replyTo: ReplyTo;
   readonly deadlineMs: number;
-  /** Polled until it returns true, which means that it has sent the reply or has queued a follow-up `PendingRequest`. */
+  /** Checks whether the wait is over. If so, sends the reply or queues a follow-up request, and returns true. */
   readonly settle: () => boolean;
   /** Answers the request when this node loses the leadership before `settle` has returned true. */
   readonly lost: () => void;

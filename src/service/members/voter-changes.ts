@@ -50,7 +50,8 @@ export class VoterChanges {
     return (id) => {
       if (id === nodeId) return true;
       const progress = raft.progress.get(id);
-      // `confirmedContext` resets to 0 when the member's process exits, so only an increase proves a new response.
+      // `confirmedContext` is the last heartbeat round that the member has acknowledged. Test for an increase, not just a
+      // change, because it resets to 0 when the member's process exits.
       return progress?.isHeard === true && progress.confirmedContext > (before.get(id) ?? 0);
     };
   }
@@ -80,7 +81,10 @@ export class VoterChanges {
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
-  /** Whether `#hasEnough` would become true if every recently active member responded. If not, waiting is pointless. */
+  /**
+   * Whether waiting for responses can succeed: the recently active members include a majority of the future voters, and
+   * every learner to be promoted.
+   */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;
     return this.#hasEnough(change, (id) => id === nodeId || raft.progress.get(id)?.isHeard === true);

@@ -111,8 +111,8 @@ export class EventPages {
   }
 
   /**
-   * Returns `event` with its records loaded, or undefined if they are compacted away. With `isRecent`, caches them in
-   * `event`.
+   * Returns `event` with its key's value from the store, and with the previous value if `withPrevious` is set. Returns
+   * undefined if a needed value is compacted away. With `isRecent`, caches the values for other watchers.
    */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);
@@ -147,7 +147,7 @@ function isSame(a: Selection, b: Selection): boolean {
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&
-    // Empty bytes can stand for a missing `end`: a watch whose `end` is really empty is refused when it opens.
+    // Treating a missing `end` as empty is unambiguous, because no open watch has an empty `end`.
     equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

@@ -5,7 +5,8 @@ import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 
 /**
- * Creates a `KeptEvent` with a copy of `key`. `bucketCount`, the number of buckets that will list it, affects only `bytes`.
+ * Creates a `KeptEvent` with a copy of `key`. `bucketCount`, the number of `Bucket`s that will refer to the event, is used
+ * only to estimate its memory.
  */
 export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
   const record = kind === "put" ? "unread" : undefined;

@@ -27,7 +27,7 @@ export const preserveMs = 10;
 /** The interval of the cleanup in `Watches.sweep`, in ms. It drops cached events after one to two intervals. */
 export const sweepEveryMs = 1_000;
 /**
- * Idle watchers are sent the current revision once per this many runs of `Watches.sweep`. That keeps their resume point
- * inside the history, which servers retain for at least a minute.
+ * Idle watchers get a progress report with the current revision on every fifth `Watches.sweep`. Without it, a client that
+ * reconnects might resume from a revision that is already compacted.
  */
 export const sweepsPerProgress = 5;

@@ -139,8 +139,8 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // A page that exceeds a frame fails its watch. `ids` has one entry here, because large pages are never merged. The
-    // watcher stays paused until the client closes it.
+    // End the watch if its page of events is too large for a frame. Large pages are never shared, so `ids` has one entry.
+    // The watcher stays paused until the client closes it.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

@@ -53,7 +53,8 @@ export interface Position {
   /** The first revision whose events were not all sent. */
   readonly revision: number;
   /**
-   * How many of the bucket's events in `revision` were already sent or filtered out. 0 unless a page ended in mid-revision.
+   * How many events of `revision` to skip, because earlier pages have covered them. Counts all events of the watcher's
+   * `Bucket`, also filtered ones. 0 unless a page ended in mid-revision.
    */
   readonly passed: number;
 }

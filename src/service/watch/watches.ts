@@ -208,7 +208,8 @@ export class Watches implements HistoryListener {
     try {
       this.#pages.preserve(revision);
     } catch (error) {
-      // The compaction must go on. A watcher that needs the missing record ends with ErrCompacted.
+      // Ignore a store error, because it must not stop the compaction. A watcher whose values could not be cached fails
+      // later with ErrCompacted.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -228,7 +229,7 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Moves a bucket's idle watchers to `#ready`. They skip ahead to `revision`, because they have no earlier events pending.
+   * Queues a bucket's idle watchers for sending, and advances them to `revision`. Being idle, they miss no earlier event.
    */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
@@ -269,8 +270,7 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // If a revision spans several pages, the client buffers its events. So send the page that completes it even if it is
-    // empty.
+    // The client holds back a partly received revision until a page marks it as complete. Send that page even if empty.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
