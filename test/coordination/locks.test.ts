@@ -4,6 +4,7 @@ import { ClientCore } from "../../src/client/client-core.ts";
 import { CompoundWrites, readRevision } from "../../src/client/compound-writes.ts";
 import { clientEndsOf, compare, type KVClient, type Lock, operations } from "../../src/client/kv-client.ts";
 import { withLockCondition } from "../../src/client/lock/while-held.ts";
+import { leaseKeysMax } from "../../src/kv/state-limits.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 
 const leasesOf = (client: KVClient) => Array.fromAsync(client.leases.list(), ({ id }) => id);
@@ -297,5 +298,29 @@ test(
     );
     const batch = new CompoundWrites(send).batch([], { whileHeld: { key: "a", fence: 5 } });
     expect(await errorOf(batch)).toMatchObject({ code: "LockLost" });
+  }),
+);
+
+test(
+  "a release frees the lock also after a put has taken its key out of the lease",
+  onStage(async ({ client }) => {
+    const first = await client.elect("a", "old address");
+    await client.put(first.key, "new address");
+    await first.release();
+    expect([await client.count(), await leasesOf(client)]).toEqual([0, []]);
+    await client.put(first.key, "a key of somebody else");
+    await first.release();
+    expect(await client.count()).toBe(1);
+  }),
+);
+
+test(
+  "a lock whose lease has the maximum number of keys can be released",
+  onStage(async ({ client }) => {
+    const lock = await client.lock("a");
+    const put = { type: "put", value: "", lease: lock.lease } as const;
+    await client.batch(Array.from({ length: leaseKeysMax - 1 }, (_, at) => ({ ...put, key: `${at}` })));
+    await lock.release();
+    expect(await leasesOf(client)).toEqual([]);
   }),
 );

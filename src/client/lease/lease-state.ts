@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../../env/clock.ts";
+import type { CallOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 
 /**
@@ -18,8 +19,8 @@ export class LeaseState {
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
-  /** Called once, when the servers have confirmed `Lease.revoke`. */
-  onRevoked: (() => void) | undefined;
+  /** Replaces the plain revocation, for a lease that belongs to a lock. */
+  release: ((options: CallOptions) => Promise<void>) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
   #timer: Timer | undefined;

@@ -40,9 +40,7 @@ export class Lease {
    */
   async revoke(options: CallOptions = {}): Promise<void> {
     this.#state.end("Released", "the program has given it up");
-    await this.#leases.revoke(this.id, options);
-    this.#state.onRevoked?.();
-    this.#state.onRevoked = undefined;
+    await (this.#state.release?.(options) ?? this.#leases.revoke(this.id, options));
   }
 
   /** Revokes the lease. Does not reject when the servers do not answer, because the lease then ends by itself. */

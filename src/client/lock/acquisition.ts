@@ -12,6 +12,7 @@ import { KVError } from "../kv-error.ts";
 import type { OwnLease, OwnLeases } from "../lease/own-leases.ts";
 import { Lock } from "./lock.ts";
 import { isTemporary, type LockQueue } from "./lock-queue.ts";
+import { release } from "./release.ts";
 import type { SpareKeys } from "./spare-keys.ts";
 
 export interface LockOptions extends CallOptions {
@@ -118,7 +119,12 @@ export class Acquisition {
       const fence = await this.#core.send(this.#name, change, read, rest);
       return { key, fence, isAlone };
     });
-    own.state.onRevoked = () => this.#spareKeys.add(this.#queue.name, result.key);
+    let isSpare = false;
+    own.state.release = async (rest) => {
+      await release(this.#core.send, result, own.lease.id, rest);
+      if (!isSpare) this.#spareKeys.add(this.#queue.name, result.key);
+      isSpare = true;
+    };
     return { ...own, ...result };
   }
 
