@@ -12,6 +12,13 @@ const usualCount = 256;
  * since the previous one, so slow commits do not lower the rate.
  */
 const backlogCountPerMs = 80;
+/**
+ * Clients can put keys faster than that. So when the delay of expiry has grown by two of these steps (ms), the commands
+ * get their largest size. Each further step allows one more command in flight, which slows the clients down.
+ */
+const delayStepMs = 1_000;
+/** At most this many of the largest commands are in flight. A write behind them waits for about a quarter of a second. */
+const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
   readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs">;
@@ -30,8 +37,10 @@ export class Expiry {
   #pending: number[] = [];
   /** When this leader last proposed an `expire` command, in ms on the cluster's lease clock. */
   #proposedMs = 0;
-  /** Whether the last `expire` command left expired leases or keys behind. While true, only one is in flight at a time. */
+  /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
+  /** The shortest delay of expiry since the backlog began, in ms. After an outage the delay is long, but it shrinks. */
+  #leastDelayMs = 0;
 
   constructor(options: ExpiryOptions) {
     this.#options = options;
@@ -52,16 +61,24 @@ export class Expiry {
    * client's command, so that this command sees no expired lease or key (unless there is a backlog).
    */
   proposeIfDue(): void {
-    const { machine, driver, time } = this.#options;
+    const { machine, time } = this.#options;
     const { preparedMs, preparedWallMs } = time;
     const deadlineMs = machine.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
-    if (deadlineMs > preparedMs && machine.firstExpiryMs > preparedWallMs) return;
+    const delayMs = Math.max(preparedMs - deadlineMs, preparedWallMs - machine.firstExpiryMs);
     const passedMs = preparedMs - this.#proposedMs;
-    if (passedMs === 0 || (this.#hasBacklog && this.#pending.length > 0)) return;
-    const count = this.#hasBacklog ? Math.min(passedMs * backlogCountPerMs, expireCountMax) : usualCount;
-    const started = driver.start(expireCommand(time.nextStampMs(), preparedWallMs, count));
+    if (delayMs < 0 || passedMs === 0) return;
+    this.#leastDelayMs = this.#hasBacklog ? Math.min(this.#leastDelayMs, delayMs) : delayMs;
+    if (!this.#hasBacklog) return this.#propose(usualCount);
+    const urgent = Math.min(Math.floor((delayMs - this.#leastDelayMs) / delayStepMs) - 1, urgentCommandsMax);
+    for (let sent = this.#pending.length; sent < urgent; sent++) this.#propose(expireCountMax);
+    if (this.#pending.length === 0) this.#propose(Math.min(passedMs * backlogCountPerMs, expireCountMax));
+  }
+
+  #propose(count: number): void {
+    const { driver, time } = this.#options;
+    const started = driver.start(expireCommand(time.nextStampMs(), time.preparedWallMs, count));
     if (!started.ok) return;
-    this.#proposedMs = preparedMs;
+    this.#proposedMs = time.preparedMs;
     this.#pending.push(started.index);
   }
 
