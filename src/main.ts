@@ -5,6 +5,9 @@ import { processContext } from "./cli/process-context.ts";
 import { isWorker, serveWorker } from "./env/bun-workers.ts";
 import { Upkeep } from "./leveldb/upkeep/upkeep.ts";
 
+/** After Ctrl-C or SIGTERM, a finished command waits this many milliseconds for the reader of its output. */
+const lastOutputMs = 1_000;
+
 // The store starts a worker thread for background work on its files. The thread also begins with this file, and must
 // not run the command line.
 if (isWorker()) serveWorker((env, send) => new Upkeep(env, send));
@@ -20,6 +23,13 @@ function runProgram(): void {
   /** The exit status of the command. Undefined while it still runs. */
   let status: number | undefined;
   let isOutputLost = false;
+  let wasInterrupted = false;
+  const context = processContext();
+  const onInterrupt: typeof context.onInterrupt = (stop) =>
+    context.onInterrupt((reason) => {
+      wasInterrupted = true;
+      stop(reason);
+    });
 
   process.stdout.on("error", (error) => {
     // The reader has closed the pipe, as `head` does. This is not an error.
@@ -34,10 +44,11 @@ function runProgram(): void {
 
   // Do not use `await` at the top level. While it waits, an uncaught exception does not end the process, but a server
   // must stop after a failed assertion. Do not use `process.exit` either: output that is not written yet would be lost.
-  void runCommandLine(processContext(), processArguments(process.argv.slice(2))).then((result) => {
+  void runCommandLine({ ...context, onInterrupt }, processArguments(process.argv.slice(2))).then((result) => {
     status = result;
     process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;
     // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
     if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
+    if (wasInterrupted) setTimeout(() => process.exit(), lastOutputMs).unref();
   });
 }

@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
@@ -67,6 +69,29 @@ test("watch prints a line for each event, as text or as JSON", async () => {
     type: "expired",
     previous: { expires: expect.any(String) },
   });
+});
+
+test("a key that does not fit into the environment of --exec does not end the watch", async () => {
+  const at = await client.put(`long/${"\x01".repeat(40_000)}`, "first");
+  await client.put("long/z", "second");
+  const { code, stdout } = await start("--prefix=long/", `--from=${at}`, "--limit=2", "--exec", "cat").ended;
+  expect([code, stdout.slice(-13)]).toEqual([0, "second\nsecond"]);
+});
+
+test("Ctrl-C ends a watch whose reader has stopped reading", async () => {
+  const at = await client.put("unread", "x".repeat(2_000_000));
+  const pipe = join(cluster.folder, "unread");
+  await Bun.spawn(["mkfifo", pipe]).exited;
+  await using reader = await open(pipe, "r+");
+  const env = cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints });
+  const child = track(
+    Bun.spawn(["sh", "-c", `exec "$0" watch unread --timeout=30s --from=${at} > "$1"`, binary, pipe], {
+      env,
+    }),
+  );
+  await reader.read(new Uint8Array(1));
+  child.kill("SIGINT");
+  expect(await child.exited).toBe(0);
 });
 
 test("--exec runs a command for each event, with the value on stdin, and goes on after a failure", async () => {

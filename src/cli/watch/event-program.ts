@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import type { WatchEvent } from "../../client/kv-client.ts";
+import { codeOf } from "../../env/error-code.ts";
 import { emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { cannotStart, notFound } from "../cannot-start.ts";
 import type { Encoding, Output } from "../context.ts";
@@ -51,7 +52,10 @@ export class EventProgram {
         env: { ...process.env, KVRAFT_KEY: shownKey, KVRAFT_TYPE: type, KVRAFT_REVISION: `${revision}` },
       });
     } catch (error) {
-      return cannotStart(this.#stderr, name, error);
+      if (codeOf(error) !== "E2BIG") return cannotStart(this.#stderr, name, error);
+      const why = `the key has ${key.length} bytes, which do not fit into KVRAFT_KEY`;
+      this.#stderr.write(`kvraft: ${JSON.stringify(name)} did not run for revision ${revision}: ${why}\n`);
+      return undefined;
     }
     const status = await this.#child.exited;
     if (this.#isStopped) return exitStatus.done;
