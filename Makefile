@@ -104,7 +104,7 @@ bench-data: dist/kvraft ## Scans, transactions, the history, list, export and im
 bench-leases: dist/kvraft ## Many leases, and many keys that expire at once: LEASES=100000, KEYS=100000, ROUNDS=5, ONLY=expiry
 	@$(BUN) test/bench/leases.ts
 
-bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100,1000
+bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
 	@$(BUN) test/bench/watch.ts
 
 bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=1000

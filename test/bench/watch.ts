@@ -3,7 +3,7 @@
  * Three nodes of the built binary have values of 256 bytes. Figures are medians of the rounds.
  *
  * Options in the environment: ROUNDS [5]; ONLY, some of idle, busy, unread [all]; CLIENTS, the numbers of clients that share
- * the 1000 watches [10,100,1000].
+ * the 1000 watches [10,100].
  */
 import { join } from "node:path";
 import type { Watch } from "../../src/client/kv-client.ts";
@@ -15,14 +15,20 @@ import { watchMemory, withCluster } from "./operations-cluster.ts";
 import { cpuMsOf } from "./processes.ts";
 import { printRows, type Row } from "./store-report.ts";
 
-const { ROUNDS = "5", ONLY = "idle,busy,unread", CLIENTS = "10,100,1000" } = process.env;
+const { ROUNDS = "5", ONLY = "idle,busy,unread", CLIENTS = "10,100" } = process.env;
 const busyWatches = 1000;
 const mebibyte = 1024 * 1024;
 
 /** The first round only warms the programs up. */
-async function inRounds<Figures>(measure: (round: number) => Promise<Figures>): Promise<Figures[]> {
+async function inRounds<Figures extends Record<string, number>>(
+  measure: (round: number) => Promise<Figures>,
+): Promise<Figures[]> {
   const found: Figures[] = [];
-  for (let round = 0; round <= Number(ROUNDS); round++) found.push(await measure(round));
+  for (let round = 0; round <= Number(ROUNDS); round++) {
+    found.push(await measure(round));
+    const figures = Object.entries(found[round]!).map(([name, value]) => `${name} ${value.toFixed(2)}`);
+    process.stderr.write(`round ${round}: ${figures.join(", ")}\n`);
+  }
   return found.slice(1);
 }
 

@@ -8,7 +8,7 @@ import type { Operation } from "../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 import { KvraftError } from "../../src/lib/error.ts";
-import { recentBytesMax } from "../../src/service/watch/watch-limits.ts";
+import { crowdMin, recentBytesMax, restMs } from "../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../src/service/watch/watcher.ts";
 import { Watches } from "../../src/service/watch/watches.ts";
 import { Replica } from "../kv/replica.ts";
@@ -105,6 +105,7 @@ class Scene {
       this.isScheduled = false;
       this.watches.turnEnds();
       for (const reader of readers) reader.read();
+      this.clock.run(restMs);
     } while (this.isScheduled);
   }
 }
@@ -212,7 +213,11 @@ test("watchers get the events of the model through pauses, compactions and state
       scene.write(
         Array.from({ length: prng.chance(1, 20) ? 80 : prng.int(0, 3) }, () => [drawKey(prng), drawValue()]),
       );
-      if (prng.chance(1, 5)) readers.push(new Reader(scene, drawOptions(prng, revision)));
+      // Watchers with the same options share pages.
+      const options = drawOptions(prng, revision);
+      for (let count = prng.chance(1, 8) ? prng.int(1, 3) : 0; count > 0; count--)
+        readers.push(new Reader(scene, options));
+      clock.run(1);
       for (const reader of readers) if (prng.chance(1, 4)) reader.read();
       prng.pick(readers).isBacklogged = true;
       const { watcher } = prng.pick(readers);
@@ -297,4 +302,30 @@ test("a connection gets at most 20,000 watches, and a node 100,000", () => {
     return scene.watches.count;
   });
   expect(counts).toEqual([20_000, 40_000, 60_000, 80_000, 100_000, 100_000]);
+});
+
+test("a crowd of watchers gets the first change at once, and the next ones together after a rest", () => {
+  const scene = new Scene();
+  scene.clock.lookMs = 0;
+  const crowd = Array.from({ length: crowdMin }, () => new Reader(scene, { prefix: "k", from: 2 }));
+  const readers = [new Reader(scene, { key: "k", from: 2 }), ...crowd];
+  for (const value of ["1", "2", "3"]) {
+    scene.write([["k", value]]);
+    scene.watches.turnEnds();
+    for (const reader of readers) reader.read();
+  }
+  expect(readers.map(({ got }) => got.length)).toEqual([3, ...crowd.map(() => 1)]);
+  scene.settle(readers);
+  for (const reader of readers) reader.check();
+});
+
+test("watchers that are behind at different revisions soon share their pages, also across turns", () => {
+  const scene = new Scene();
+  for (let at = 0; at < 1000; at++) scene.write([["k", "v".repeat(256)]]);
+  const reads = spyOn(scene.node.machine, "getRecordAt");
+  const readers = Array.from({ length: 40 }, (_, at) => new Reader(scene, { from: 2 + at }));
+  scene.clock.lookMs = 0.1;
+  scene.settle(readers);
+  expect(readers.map(({ got }) => got.length)).toEqual(readers.map((_, at) => 1000 - at));
+  expect(reads.mock.calls.length).toBeLessThan(40 * 128 + 1000);
 });

@@ -1,7 +1,7 @@
 import { newPromise } from "../../env/new-promise.ts";
-import type { EventPage, Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
+import type { Selection, WatchOrder } from "../../kv/history/watch-messages.ts";
 import { KVError } from "../kv-error.ts";
-import type { WatchEvent, WatchUpdate } from "./watch-event.ts";
+import type { UpdatePage, WatchEvent, WatchUpdate } from "./watch-event.ts";
 import type { WatchOptions } from "./watch-options.ts";
 
 /** A stream of changes to the watched keys. Read it with one `for await` loop. Leaving the loop closes the watch. */
@@ -121,17 +121,18 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.#askForMore();
   }
 
-  takePage({ events, upTo }: EventPage<WatchEvent>): void {
+  takePage({ updates, upTo }: UpdatePage): void {
     this.#started.resolve(this.from - 1);
-    for (const event of events) {
-      if (this.#part.length > 0 && event.revision !== this.#part[0]!.revision) this.#completePart();
-      this.#part.push(event);
+    for (const update of updates) {
+      if (this.#part.length > 0 && update.revision !== this.#part[0]!.revision) this.#completePart();
+      if (this.#part.length === 0 && update.revision <= upTo) this.#updates.push(update);
+      else for (const event of update.events) this.#part.push(event);
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
     // After a reconnect to a lagging server, `upTo` may be lower than before. Never report progress backwards.
     const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
-    if (events.length > 0) this.#state = "paused";
+    if (updates.length > 0) this.#state = "paused";
     if (isFurther && this.options.progress === true) this.#addProgress();
     this.#deliver();
   }

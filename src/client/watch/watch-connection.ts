@@ -1,11 +1,5 @@
 import type { Clock, Timer } from "../../env/clock.ts";
-import {
-  type EventPage,
-  encodeOrder,
-  noticeType,
-  ordersMax,
-  type WatchOrder,
-} from "../../kv/history/watch-messages.ts";
+import { encodeOrder, noticeType, ordersMax, type WatchOrder } from "../../kv/history/watch-messages.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
@@ -14,7 +8,7 @@ import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
 import { type Failure, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
-import { readEventPage, type WatchEvent } from "./watch-event.ts";
+import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
 /** How often, in ms, the client checks the health of the server that it watches, by asking how stale its data is. */
 const checkEveryMs = 500;
@@ -33,7 +27,7 @@ const requestsMax = 4;
 const requestBytes = 64 * 1024;
 
 export type Notice =
-  | { readonly type: "page"; readonly ids: readonly number[]; readonly page: EventPage<WatchEvent> }
+  | { readonly type: "page"; readonly ids: readonly number[]; readonly page: UpdatePage }
   | { readonly type: "progress"; readonly id: number }
   | { readonly type: "end"; readonly id: number; readonly failure: Failure };
 

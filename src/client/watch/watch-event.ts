@@ -1,5 +1,5 @@
 import type { EventKind } from "../../kv/history/event-row.ts";
-import { decodeEventPage, type EventPage } from "../../kv/history/watch-messages.ts";
+import { decodeEventPage } from "../../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
@@ -38,15 +38,24 @@ export class WatchEvent {
   }
 }
 
-/** All changes that one revision made to the watched keys. Updates arrive in the order of their revisions. */
+/**
+ * All changes that one revision made to the watched keys. Updates arrive in the order of their revisions. Several watches
+ * of one client may get the same object, so a program must not change it.
+ */
 export interface WatchUpdate {
   readonly revision: number;
   /** At most one event for each key. Empty only in a report of progress. */
   readonly events: readonly WatchEvent[];
 }
 
+/** The events of a page, by their revisions. An update above `upTo` is only the first part of its revision. */
+export interface UpdatePage {
+  readonly updates: readonly WatchUpdate[];
+  readonly upTo: number;
+}
+
 /** Decodes a page of events, with copies that do not keep a much larger receive buffer alive. Throws DecodeError. */
-export function readEventPage(payload: ByteReader): EventPage<WatchEvent> {
+export function readEventPage(payload: ByteReader): UpdatePage {
   const { upTo, events } = decodeEventPage(payload);
   const kept = (key: Bytes, record: KeyRecord | undefined) =>
     record &&
@@ -58,17 +67,13 @@ export function readEventPage(payload: ByteReader): EventPage<WatchEvent> {
       record.count,
       record,
     );
-  return {
-    upTo,
-    events: events.map((event) => {
-      const key = copyBytes(event.key);
-      return new WatchEvent(
-        event.kind,
-        event.revision,
-        key,
-        kept(key, event.record),
-        kept(key, event.previous),
-      );
-    }),
-  };
+  const updates: { revision: number; events: WatchEvent[] }[] = [];
+  for (const { kind, revision, record, previous, key: received } of events) {
+    const key = copyBytes(received);
+    const event = new WatchEvent(kind, revision, key, kept(key, record), kept(key, previous));
+    const last = updates.at(-1);
+    if (last?.revision === revision) last.events.push(event);
+    else updates.push({ revision, events: [event] });
+  }
+  return { upTo, updates };
 }

@@ -56,8 +56,8 @@ export interface PageEvent {
   readonly previous: KeyRecord | undefined;
 }
 
-export interface EventPage<Event = PageEvent> {
-  readonly events: readonly Event[];
+export interface EventPage {
+  readonly events: readonly PageEvent[];
   /**
    * With this page, the watch has received all its events up to this revision. If the page has newer events, they belong to
    * one large revision that continues on the next page.

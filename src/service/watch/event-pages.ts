@@ -2,40 +2,33 @@ import type { Clock } from "../../env/clock.ts";
 import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
-import { compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
+import { compareBytes } from "../../lib/bytes.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import { placeOf, type RecentEvents } from "./recent-events.ts";
+import { SharedPages, type Step } from "./shared-pages.ts";
 import { eventPageBytes, pageEventBytes, preserveMs, recentBytesMax, watchTurnMs } from "./watch-limits.ts";
-import type { KeptEvent, Position, Watcher } from "./watcher.ts";
-
-/** A page of events for a watcher, and the position at which the watcher's next page starts. */
-export interface Step extends Position {
-  readonly page: EventPage;
-}
+import type { KeptEvent, Watcher } from "./watcher.ts";
 
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
-
 /**
- * Builds the pages (batches of events) that are sent to watchers. Within one turn of the event loop, watchers with the same
- * selection and position share one page.
+ * A page that is a quarter full ends before the next multiple of this many revisions. So watchers that are behind at
+ * different revisions come to the same position, and share their later pages.
  */
+const alignedRevisions = 128;
+
+/** Builds the pages (batches of events) for watchers. Watchers with the same selection and position share one page. */
 export class EventPages {
   readonly #clock: Clock;
   readonly #machine: StateMachine;
   readonly #recent: RecentEvents;
-  /** A cache of the pages built in this turn of the event loop, keyed by the event at which each page's scan started. */
-  readonly #made = new Map<KeptEvent, { readonly selection: Selection; readonly step: Step }>();
+  readonly shared = new SharedPages();
   #empty: EventPage = { events: [], upTo: 0 };
 
   constructor(clock: Clock, machine: StateMachine, recent: RecentEvents) {
     this.#clock = clock;
     this.#machine = machine;
     this.#recent = recent;
-  }
-
-  turnEnds(): void {
-    this.#made.clear();
   }
 
   /** Returns a page without events. */
@@ -55,15 +48,17 @@ export class EventPages {
     upTo: number,
     pageBytes = eventPageBytes,
   ): Step | undefined {
-    const { selection, revision, passed } = watcher;
+    const { revision, passed, bucket } = watcher;
     const start = placeOf(events, revision) + passed;
-    const first = events[start];
-    if (first === undefined)
-      return { page: this.empty(upTo), revision: Math.max(revision, upTo + 1), passed: 0 };
-    const made = this.#made.get(first);
-    if (made !== undefined && isSame(made.selection, selection)) return made.step;
+    if (start >= events.length) {
+      const position = { revision: Math.max(revision, upTo + 1), passed: 0 };
+      return { ...position, page: this.empty(upTo), bytes: 0, isNewest: events === bucket.recent };
+    }
+    const nowMs = this.#clock.monotonicMs();
+    const shared = this.shared.find(watcher, nowMs);
+    if (shared !== undefined) return shared;
     const step = this.#make(watcher, events, start, upTo, pageBytes);
-    if (step !== undefined) this.#made.set(first, { selection, step });
+    if (step !== undefined) this.shared.keep(watcher, step, nowMs);
     this.#recent.trim();
     return step;
   }
@@ -94,7 +89,9 @@ export class EventPages {
     const untilMs = this.#clock.monotonicMs() + watchTurnMs;
     const chosen: PageEvent[] = [];
     let at = start;
-    for (let bytes = 0; at < events.length && bytes < pageBytes; at++) {
+    let bytes = 0;
+    for (; at < events.length && bytes < pageBytes; at++) {
+      if (bytes >= pageBytes / 4 && blockOf(events[at]!) > blockOf(events[at - 1]!)) break;
       if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
       if (!isWanted(selection, events[at]!)) continue;
       const event = this.#withRecords(events[at]!, selection.withPrevious, events === bucket.recent);
@@ -107,7 +104,13 @@ export class EventPages {
         (event.previous?.value.length ?? 0);
     }
     const revision = events[at]?.revision ?? upTo + 1;
-    return { page: { events: chosen, upTo: revision - 1 }, revision, passed: at - placeOf(events, revision) };
+    return {
+      page: { events: chosen, upTo: revision - 1 },
+      revision,
+      passed: at - placeOf(events, revision),
+      bytes,
+      isNewest: at === events.length && events === bucket.recent,
+    };
   }
 
   /**
@@ -135,19 +138,12 @@ export class EventPages {
   }
 }
 
+function blockOf({ revision }: KeptEvent): number {
+  return Math.floor(revision / alignedRevisions);
+}
+
 function isWanted({ range: { start, end }, kinds }: Selection, { kind, key }: KeptEvent): boolean {
   return (
     kinds.includes(kind) && compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0)
-  );
-}
-
-function isSame(a: Selection, b: Selection): boolean {
-  return (
-    a.withPrevious === b.withPrevious &&
-    a.kinds.length === b.kinds.length &&
-    a.kinds.every((kind, at) => kind === b.kinds[at]) &&
-    equalBytes(a.range.start, b.range.start) &&
-    // Treating a missing `end` as empty is unambiguous, because no open watch has an empty `end`.
-    equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

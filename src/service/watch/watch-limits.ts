@@ -31,3 +31,13 @@ export const sweepEveryMs = 1_000;
  * reconnects might resume from a revision that is already compacted.
  */
 export const sweepsPerProgress = 5;
+/**
+ * In a bucket with at least `crowdMin` watchers, a watcher that has got all events rests for up to `restMs` milliseconds.
+ * Without rests, each put would make a page for each watcher, until the processor is full.
+ */
+export const crowdMin = 32;
+export const restMs = 10;
+/** The pages that watchers share are dropped when they take this many bytes. Their encoded forms take as much again. */
+export const sharedBytesMax = 4 * 1024 * 1024;
+/** A page that ends with the newest event is shared for this many milliseconds: the time in which a crowd is served. */
+export const sharedMs = 5;

@@ -29,9 +29,9 @@ export interface WatchRequestsOptions {
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
-/** State for one turn of the event loop: a cache of encoded pages of events, and the connections with a buffered page. */
-interface Turn {
-  readonly encoded: Map<EventPage, Bytes>;
+/** State of all connections together: a cache of encoded pages of events, and the connections with a buffered page. */
+interface Shared {
+  readonly encoded: WeakMap<EventPage, Bytes>;
   readonly unwritten: Set<Notices>;
 }
 
@@ -39,7 +39,7 @@ interface Turn {
 export class WatchRequests {
   readonly #options: WatchRequestsOptions;
   readonly #notices = new WeakMap<Connection<ConnectionInfo>, Notices>();
-  readonly #turn: Turn = { encoded: new Map(), unwritten: new Set() };
+  readonly #shared: Shared = { encoded: new WeakMap(), unwritten: new Set() };
 
   constructor(options: WatchRequestsOptions) {
     this.#options = options;
@@ -50,7 +50,7 @@ export class WatchRequests {
     if (replyTo.method !== method.watch) return false;
     const { replies, freshness, markDirty } = this.#options;
     const { connection } = replyTo;
-    const notices = this.#notices.get(connection) ?? new Notices(connection, this.#turn, markDirty);
+    const notices = this.#notices.get(connection) ?? new Notices(connection, this.#shared, markDirty);
     this.#notices.set(connection, notices);
     for (const order of decodeOrders(reader)) if (connection.isOpen) this.#carryOut(notices, order);
     const body = replies.beginRead(replyTo, "OK", freshness.ageMs);
@@ -63,11 +63,10 @@ export class WatchRequests {
 
   /** Writes the buffered pages of events to their connections. Called at the end of each turn of the event loop. */
   turnEnds(): void {
-    const { encoded, unwritten } = this.#turn;
+    const { unwritten } = this.#shared;
     if (unwritten.size === 0) return;
     for (const notices of unwritten) notices.writePage();
     unwritten.clear();
-    encoded.clear();
   }
 
   #carryOut(notices: Notices, order: WatchOrder): void {
@@ -101,7 +100,7 @@ class Notices {
    */
   count = 0;
   requestCount = 0;
-  readonly #turn: Turn;
+  readonly #shared: Shared;
   readonly #markDirty: WatchRequestsOptions["markDirty"];
   /** An encoded page of events, buffered so that more watches can share its message. `#ids` lists its recipients. */
   #page: Bytes | undefined;
@@ -109,16 +108,16 @@ class Notices {
 
   constructor(
     connection: Connection<ConnectionInfo>,
-    turn: Turn,
+    shared: Shared,
     markDirty: WatchRequestsOptions["markDirty"],
   ) {
     this.connection = connection;
-    this.#turn = turn;
+    this.#shared = shared;
     this.#markDirty = markDirty;
   }
 
   page(id: number, page: EventPage): void {
-    const { encoded, unwritten } = this.#turn;
+    const { encoded, unwritten } = this.#shared;
     let bytes = encoded.get(page);
     if (bytes === undefined) {
       const writer = new ByteWriter();

@@ -75,6 +75,8 @@ export class Watcher implements Linked<Watcher>, Position {
   isProgressAsked = false;
   /** Flow control: true after a page with events was sent, until the client asks for the next one. */
   isPaused = false;
+  /** Whether the last page ended with the newest event of its time. */
+  isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;
   isListed = false;

@@ -1,4 +1,4 @@
-import type { Clock } from "../../env/clock.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
 import type { HistoryListener } from "../../kv/history/event-log.ts";
 import type { EventKind } from "../../kv/history/event-row.ts";
 import { clientWatchesMax, type Selection, tooManyWatchesText } from "../../kv/history/watch-messages.ts";
@@ -12,10 +12,19 @@ import type { Driver } from "../../replica/driver.ts";
 import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
 import type { RefusalFacts, Source } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
-import { EventPages, type Step } from "./event-pages.ts";
+import { EventPages } from "./event-pages.ts";
 import { keptEvent, RecentEvents } from "./recent-events.ts";
+import type { Step } from "./shared-pages.ts";
 import { Stretch } from "./stretch.ts";
-import { sweepEveryMs, sweepsPerProgress, watcherBytes, watchesMax, watchTurnMs } from "./watch-limits.ts";
+import {
+  crowdMin,
+  restMs,
+  sweepEveryMs,
+  sweepsPerProgress,
+  watcherBytes,
+  watchesMax,
+  watchTurnMs,
+} from "./watch-limits.ts";
 import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 
 export interface WatchesOptions {
@@ -47,6 +56,7 @@ const firstChange = 2;
  *
  *     idle --an event in its bucket--> ready --a page with events--> paused --resume--> ready --no more events--> idle
  *     ready --its events are not in memory--> behind --a stretch is read--> catching up --a page--> paused
+ *     paused --resume, in a crowded bucket--> resting --some milliseconds--> ready
  */
 export class Watches implements HistoryListener {
   readonly #options: WatchesOptions;
@@ -57,6 +67,8 @@ export class Watches implements HistoryListener {
   readonly #ready = new LinkedList<Watcher>();
   readonly #behind = new LinkedList<Watcher>();
   readonly #catchingUp = new LinkedList<Watcher>();
+  readonly #resting = new LinkedList<Watcher>();
+  #rest: Timer | undefined;
   #stretch: Stretch | undefined;
   #count = 0;
   /** The last periodic run of `sweep`: its serial number, its monotonic time, and the database's revision at that time. */
@@ -111,7 +123,9 @@ export class Watches implements HistoryListener {
   resume(watcher: Watcher): void {
     if (!watcher.isPaused) return;
     watcher.isPaused = false;
-    this.#enqueue(watcher);
+    if (!watcher.isCaughtUp || watcher.bucket.watcherCount < crowdMin) return this.#enqueue(watcher);
+    watcher.moveTo(this.#resting);
+    this.#rest ??= this.#options.clock.after(restMs, this.#endRest);
   }
 
   /** Requests a progress report: the watcher's next page is sent even if it is empty, followed by `sink.progress()`. */
@@ -146,6 +160,7 @@ export class Watches implements HistoryListener {
 
   /** Ends all watches, because the node stops. */
   stop(): void {
+    this.#rest?.cancel();
     this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
   }
 
@@ -164,7 +179,6 @@ export class Watches implements HistoryListener {
       else if (this.#behind.first !== undefined) this.#readStretch(this.#behind.first);
       else break;
     }
-    this.#pages.turnEnds();
     if (this.#hasWork) driver.schedule();
   }
 
@@ -180,6 +194,7 @@ export class Watches implements HistoryListener {
     if (!isDue && !this.#wasCompacted) return;
     this.#wasCompacted = false;
     if (isDue) {
+      this.#pages.shared.clear();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };
       if (this.#catchingUp.first === undefined) this.#stretch = undefined;
@@ -238,6 +253,12 @@ export class Watches implements HistoryListener {
     }
   }
 
+  /** All resting watchers go on together, so that they reach the same position and share their pages. */
+  readonly #endRest = (): void => {
+    this.#rest = undefined;
+    while (this.#resting.first !== undefined) this.#enqueue(this.#resting.first);
+  };
+
   #sendProgress(watcher: Watcher): void {
     watcher.isPageDue = true;
     if (!watcher.isIdle) return;
@@ -274,6 +295,7 @@ export class Watches implements HistoryListener {
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
+    watcher.isCaughtUp = step.isNewest;
     watcher.isPaused = page.events.length > 0;
     if (watcher.isPaused) watcher.moveTo(undefined);
     else if (step.revision > this.#options.machine.revision) watcher.moveTo(watcher.bucket.idle);
