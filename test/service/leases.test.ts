@@ -75,10 +75,12 @@ test("a change of the leader neither restarts a lease nor shortens it", async ()
     const beforeMs = (await remainingMs(client))!;
     const [old, other] = [world.leader!, follower()];
     // For longer than the lease has left, there is no majority.
-    for (const machine of [old, other]) machine.crash();
+    old.crash();
+    other.mute(true);
     await world.run(3_500);
-    world.start();
+    other.mute(false);
     client = await nextLeader();
+    world.start();
     expect(await remainingMs(client)).toBeWithin(beforeMs - 100, beforeMs + 100);
   }
   await world.run((await remainingMs(client))! - 30);
