@@ -61,3 +61,15 @@ test("a server whose folder was removed ends with status 1 at its stop, and prin
   expect(log).toMatch(/^kvraft: Cannot go on with .*: it was removed/m);
   expect(status).toBe(1);
 }, 20_000);
+
+test.each(["server --check-config", "snapshot restore backup"])(
+  "%s does not ignore a configuration that is given with -c",
+  (words) => {
+    const { exitCode, stderr } = Bun.spawnSync([process.execPath, main, ...words.split(" "), "-c", "n.yml"], {
+      env: { KVRAFT_ME: "0", KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 5001}]" },
+    });
+    expect(stderr.toString()).toContain('give "n.yml" as the last argument');
+    expect(exitCode).toBe(2);
+  },
+  30_000,
+);

@@ -3,7 +3,7 @@ import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
-import type { Command, Context } from "../context.ts";
+import type { Call, Command, Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
 
 /** The file and the flags that configure a server. Environment variables can configure it, too. */
@@ -14,9 +14,19 @@ export interface ServerSource {
   readonly flags?: ReadonlyMap<string, string>;
 }
 
-/** Throws a KvraftError (USAGE) when there is neither a configuration file nor the variable KVRAFT_SERVERS. */
-export function checkSource(context: Context, { path }: ServerSource, command: Command): void {
-  if (path !== undefined || new GivenSettings({ ...context.environment }).hasServers) return;
+/**
+ * Throws a KvraftError (USAGE) when there is neither a configuration file nor the variable KVRAFT_SERVERS, or when the
+ * only file was given with --config. The server would ignore that file, and might use another data folder.
+ */
+export function checkSource(context: Context, call: Call, { path }: ServerSource, command: Command): void {
+  if (path !== undefined) return;
+  const { configPath } = call.settings;
+  if (configPath !== undefined)
+    throw usageError(
+      `-c and --config name the configuration of a client; give ${JSON.stringify(configPath)} as the last argument, without the flag`,
+      command,
+    );
+  if (new GivenSettings({ ...context.environment }).hasServers) return;
   throw usageError(
     `${command.name} takes a configuration: a file, or KVRAFT_SERVERS and KVRAFT_ME in the environment; found none`,
     command,

@@ -57,7 +57,7 @@ export const serverCommand: Command = {
   ],
   run: async (context, call) => {
     const source = sourceOf(call);
-    checkSource(context, source, serverCommand);
+    checkSource(context, call, source, serverCommand);
     const join = joinOf(call);
     const config = await readServerConfig(context, source);
     if (join !== undefined && isSelf(join, config))

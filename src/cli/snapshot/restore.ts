@@ -45,7 +45,7 @@ export const snapshotRestoreCommand: Command = {
   ],
   run: async (context, call) => {
     const [path, configPath] = call.positionals as [string, string?];
-    checkSource(context, { path: configPath }, snapshotRestoreCommand);
+    checkSource(context, call, { path: configPath }, snapshotRestoreCommand);
     const config = await readConfig(
       context,
       configPath,
