@@ -14,7 +14,7 @@ import type { Progress } from "../lib/examination.ts";
 import type { Entry } from "../raft/types.ts";
 import { Persister } from "../raftlog/persister.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
-import { condemnationOf, followStore } from "../replica/folder/data-folder.ts";
+import { appliedProblem, condemnationOf, followStore } from "../replica/folder/data-folder.ts";
 import { type FolderIdentity, type Identity, isStarted, readIdentity } from "../replica/folder/identity.ts";
 import type { StateRow } from "./state-row.ts";
 
@@ -100,8 +100,13 @@ export class StoppedNode {
     }
     try {
       followStore(this.#log, this.#store);
-      const { index, term } = this.#store.applied;
-      checkApplied(folder, this.#log.term(index), { index, term });
+      const problem = appliedProblem(this.#log, this.#store);
+      if (problem !== undefined)
+        throw new KvraftError(
+          "CORRUPTION",
+          `Cannot back up "${folder}": ${problem}; use another node's folder (kvraft doctor says what is wrong with this one)`,
+        );
+      const { index } = this.#store.applied;
       this.#index = index;
       this.#machine = new StateMachine(this.#store, index);
       const known = Math.max(index, this.#log.readRaftState().hardState.commit);
@@ -240,20 +245,5 @@ function readFormed(exists: boolean, identity: FolderIdentity | undefined, folde
   throw new KvraftError(
     "IDENTITY",
     `Cannot back up "${folder}": its server is part of no cluster yet, and has no data`,
-  );
-}
-
-/** Checks that the log contains the last entry that the store has applied. A store is never ahead of its own log. */
-function checkApplied(
-  folder: string,
-  found: number | undefined,
-  wanted: { index: number; term: number },
-): void {
-  if (found === wanted.term) return;
-  const log = found === undefined ? "does not have it" : `has it in term ${found}`;
-  throw new KvraftError(
-    "CORRUPTION",
-    `Cannot back up "${folder}": its store has applied entry ${wanted.index} of term ${wanted.term}, and its log ${log}; ` +
-      "use another node's folder (kvraft doctor says what is wrong with this one)",
   );
 }

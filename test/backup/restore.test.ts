@@ -319,6 +319,27 @@ test("a folder that no server would start on is backed up with a warning that sa
   expect(await save("of a part")).toContain(`warning: the log in "${config.dataDir}" was longer`);
 }, 20_000);
 
+test("a folder whose store is ahead of its log is not backed up", async () => {
+  const folder = temporaryFolder();
+  const config = configOf(folder, freeAddresses(1), 0);
+  const [log, copy] = [join(config.dataDir, "log"), join(folder, "copy")];
+  for (const key of ["early", "late"]) {
+    const server = await start(config);
+    const client = clientOf(config.servers);
+    await client.put(key, "1");
+    await client.close();
+    await stop(server);
+    if (key === "early") Bun.spawnSync(["cp", "-r", log, copy]);
+  }
+  rmSync(log, { recursive: true });
+  renameSync(copy, log);
+  const saved = await new World().run("snapshot", "save", join(folder, "file"), "--data-dir", config.dataDir);
+  expect(saved.err).toMatch(
+    /the store has applied entry \d+ of term \d+, and the log ends at \d+; use another/,
+  );
+  expect(saved.status).toBe(2);
+}, 20_000);
+
 test("a node that never made its store is backed up from its log alone", async () => {
   const folder = temporaryFolder();
   const config = configOf(folder, freeAddresses(1), 0);

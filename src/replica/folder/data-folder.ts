@@ -384,12 +384,17 @@ function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
 
 /** Checks that the log has the last entry that the store has applied. */
 export function checkApplied(log: Persister, store: LevelDB, dataDir: string): void {
+  const problem = appliedProblem(log, store);
+  if (problem !== undefined) throw corruptLog(dataDir, problem);
+}
+
+/** Describes the problem if the log lacks the last entry that the store has applied. Otherwise returns undefined. */
+export function appliedProblem(log: Persister, store: LevelDB): string | undefined {
   const { index, term } = store.applied;
-  if (log.term(index) === term) return;
-  throw corruptLog(
-    dataDir,
+  if (log.term(index) === term) return undefined;
+  return (
     `the store has applied entry ${index} of term ${term}, and the log ` +
-      `${index > log.lastIndex ? `ends at ${log.lastIndex}` : `has it in term ${log.term(index)}`}`,
+    `${index > log.lastIndex ? `ends at ${log.lastIndex}` : `has it in term ${log.term(index)}`}`
   );
 }
 
