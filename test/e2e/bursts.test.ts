@@ -11,7 +11,6 @@ import { encodeRequestHead } from "../../src/rpc/request.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { frame, getOf, hello, Stranger } from "./stranger.ts";
-import { until } from "./wait.ts";
 
 // Goal: a burst of requests from one client does not stop the leader from doing other work. It stays the leader, and a
 // request of another client waits for a few turns of the event loop at most. The tests measure this wait in processor
@@ -144,16 +143,14 @@ test("connections that pose as peers and send as much as they can do not unseat 
     ...Array.from({ length: 12 }, (_, id) => ({ ...peer, nodeId: `00000000000000${10 + id}` })),
     { ...peer, nodeId: nodeId! },
   ].flatMap((fields) => [
-    { hello: hello({ ...fields, purpose: "control" }), bytes: members },
-    { hello: hello({ ...fields, purpose: "bulk" }), bytes: requests },
+    { hello: { ...fields, purpose: "control" as const }, bytes: members },
+    { hello: { ...fields, purpose: "bulk" as const }, bytes: requests },
   ]);
   const other = await Stranger.connect(cluster.ports[leader]!);
   other.send(hello());
   const strangers = await Promise.all(
     floods.map(async (flood) => {
-      const stranger = await Stranger.connect(cluster.ports[leader]!);
-      stranger.send(flood.hello);
-      await until("the answer to a hello", () => stranger.received > 0);
+      const stranger = await Stranger.accepted(cluster.ports[leader]!, flood.hello);
       return { stranger, ...flood, rest: flood.bytes };
     }),
   );

@@ -6,6 +6,7 @@ import { concatBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { frameKind } from "../../src/rpc/frame.ts";
 import { method } from "../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
+import { frameProgressMs } from "../../src/rpc/wire-limits.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { frame, hello, Stranger } from "./stranger.ts";
@@ -64,6 +65,39 @@ async function mostWhileSending(strangers: readonly Stranger[], bytes: Uint8Arra
   return most;
 }
 
+// This test runs first. The other tests leave 100 MiB of garbage, and its release would hide the growth.
+test("a small write does not keep the memory of the large request that arrived with it", async () => {
+  const before = resident();
+  const [stranger] = await clients(1);
+  const refused = frame(frameKind.request, method.get, (body) => {
+    encodeRequestHead(body, 5_000);
+    body.u8(0);
+    body.bytes(new Uint8Array(200 * 1024));
+  });
+  for (let count = 0; count < 800; count++) {
+    const put = frame(
+      frameKind.request,
+      method.put,
+      (body) => {
+        encodeRequestHead(body, 5_000);
+        encodeCommand(body, {
+          ...{ type: "put", timeMs: 0, session: undefined, ...nobody },
+          ...{ key: toUtf8(`k${count}`), value: toUtf8("v") },
+        });
+      },
+      count,
+    );
+    const heard = stranger!.received;
+    await sendAll(stranger!, concatBytes([put, refused]));
+    while (stranger!.received === heard && !stranger!.isClosed) await Bun.sleep(0);
+  }
+  const after = resident();
+  process.stdout.write(`800 small writes with 160 MiB around them: ${before} MiB before, ${after} after\n`);
+  expect(after - before).toBeLessThan(100);
+  // A refused write would keep no memory either.
+  expect(await cluster.client().count({ prefix: "k" })).toBeGreaterThan(0);
+}, 40_000);
+
 test("clients with unfinished large frames are cut off when their frames take too much memory, or do not progress", async () => {
   const before = resident();
   const part = frame(frameKind.request, method.put, (body) =>
@@ -98,17 +132,18 @@ test.each([
     const member = members.find(({ nodeId }) => nodeId !== members[leader]!.nodeId)!.nodeId;
     const strangers = await Promise.all(
       Array.from({ length: count }, async (_, at) => {
-        const stranger = await Stranger.connect(cluster.ports[leader]!);
         const nodeId = purpose === "bulk" ? member : `${at}`.padStart(16, "0");
         const start = { boot: { number: 1, id: `${at}`.padStart(16, "a") }, term: 1, index: 1 };
-        stranger.send(hello({ role: "peer", purpose, clusterId, nodeId, start }));
-        return stranger;
+        return Stranger.accepted(cluster.ports[leader]!, { role: "peer", purpose, clusterId, nodeId, start });
       }),
     );
     const part = frame(frameKind.request, method.form, (body) =>
       body.raw(new Uint8Array(8 * mebibyte)),
     ).subarray(0, 7 * mebibyte);
     const most = await mostWhileSending(strangers, part);
+    // The log may have the line from an earlier test. Within this time, no connection is closed for lack of progress.
+    const cut = () => strangers.filter(({ isClosed }) => isClosed).length;
+    await until("half of them are cut off", () => cut() >= count / 2, frameProgressMs - 1_000, cut);
     if (line !== undefined) expect(cluster.logOf(leader)).toMatch(line);
     process.stdout.write(
       `${count} for ${purpose}: ${before} MiB before, ${most} at the most, ${resident()} in the end\n`,
@@ -142,33 +177,3 @@ test("clients that do not read large replies are cut off when the replies take t
   expect(await cluster.client().get("large")).toHaveLength(4 * mebibyte);
   for (const stranger of strangers) stranger.end();
 }, 30_000);
-
-test("a small write does not keep the memory of the large request that arrived with it", async () => {
-  const before = resident();
-  const [stranger] = await clients(1);
-  const refused = frame(frameKind.request, method.get, (body) => {
-    encodeRequestHead(body, 5_000);
-    body.u8(0);
-    body.bytes(new Uint8Array(200 * 1024));
-  });
-  for (let count = 0; count < 800; count++) {
-    const put = frame(
-      frameKind.request,
-      method.put,
-      (body) => {
-        encodeRequestHead(body, 5_000);
-        encodeCommand(body, {
-          ...{ type: "put", timeMs: 0, session: undefined, ...nobody },
-          ...{ key: toUtf8(`k${count}`), value: toUtf8("v") },
-        });
-      },
-      count,
-    );
-    const heard = stranger!.received;
-    await sendAll(stranger!, concatBytes([put, refused]));
-    while (stranger!.received === heard && !stranger!.isClosed) await Bun.sleep(0);
-  }
-  const after = resident();
-  process.stdout.write(`800 small writes with 160 MiB around them: ${before} MiB before, ${after} after\n`);
-  expect(after - before).toBeLessThan(100);
-}, 40_000);

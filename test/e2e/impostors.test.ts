@@ -15,7 +15,7 @@ import { makeHello, noId } from "../../src/rpc/hello.ts";
 import { method } from "../../src/rpc/method.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
-import { frame, hello, Stranger } from "./stranger.ts";
+import { frame, Stranger } from "./stranger.ts";
 import { until } from "./wait.ts";
 
 // An impostor connects as a member, and sends Raft messages with the present term and real ids. Members are not
@@ -55,13 +55,10 @@ async function bootOf(index: number): Promise<string> {
 
 /** Connects to the server `to` as the member `as`, with the boot of that member. */
 async function impostor(to: number, as: NodeId, purpose: "control" | "bulk"): Promise<Stranger> {
-  const stranger = await Stranger.connect(cluster.ports[to]!);
   const place = ids.indexOf(as);
   const id = place < 0 ? "00000000000000fe" : await bootOf(place);
   const start = { boot: { number: 1, id }, term: 1, index: 1 };
-  stranger.send(hello({ clusterId, nodeId: as, role: "peer", purpose, start }));
-  await until("the answer to the hello", () => stranger.received > 0 || stranger.isClosed);
-  return stranger;
+  return Stranger.accepted(cluster.ports[to]!, { clusterId, nodeId: as, role: "peer", purpose, start });
 }
 
 const bytesOf = (message: Message) =>

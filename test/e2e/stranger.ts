@@ -1,10 +1,18 @@
 import type { Socket } from "bun";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
-import { beginFrame, endFrame, type FrameKind, frameKind } from "../../src/rpc/frame.ts";
-import { encodeHello, type Hello, makeHello, noId } from "../../src/rpc/hello.ts";
+import { beginFrame, endFrame, type FrameKind, FrameParser, frameKind } from "../../src/rpc/frame.ts";
+import {
+  decodeHelloReply,
+  encodeHello,
+  type Hello,
+  type HelloReply,
+  makeHello,
+  noId,
+} from "../../src/rpc/hello.ts";
 import { method } from "../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
+import { frameBodyBytesMax } from "../../src/rpc/wire-limits.ts";
 import { until } from "./wait.ts";
 
 /** A connection to a server that can send any bytes. It reads the answers unless the test forbids it. */
@@ -12,6 +20,7 @@ export class Stranger {
   isClosed = false;
   received = 0;
   #socket: Socket | undefined;
+  #onData: ((bytes: Uint8Array) => void) | undefined;
 
   static async connect(port: number): Promise<Stranger> {
     const stranger = new Stranger();
@@ -21,12 +30,32 @@ export class Stranger {
       socket: {
         data: (_, bytes) => {
           stranger.received += bytes.length;
+          stranger.#onData?.(bytes);
         },
         close: () => {
           stranger.isClosed = true;
         },
       },
     });
+    return stranger;
+  }
+
+  /** Connects and says hello. Throws when the server refuses the hello, because it would ignore all later bytes. */
+  static async accepted(port: number, fields: Partial<Hello> = {}): Promise<Stranger> {
+    const stranger = await Stranger.connect(port);
+    const parser = new FrameParser(frameBodyBytesMax);
+    let reply: HelloReply | undefined;
+    stranger.#onData = (bytes) => {
+      parser.feed(new Uint8Array(bytes));
+      const first = parser.next();
+      if (first === undefined) return;
+      reply = decodeHelloReply(first.reader());
+      stranger.#onData = undefined;
+    };
+    stranger.send(hello(fields));
+    await until("the answer to a hello", () => reply !== undefined || stranger.isClosed);
+    if (reply?.code !== "accepted")
+      throw new Error(`The server refused the hello: ${reply?.text ?? "no answer"}`);
     return stranger;
   }
 

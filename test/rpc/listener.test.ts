@@ -6,7 +6,7 @@ import { beginFrame, endFrame, FrameParser, frameKind } from "../../src/rpc/fram
 import { decodeHelloReply, encodeHello, type Hello, makeHello } from "../../src/rpc/hello.ts";
 import type { ListenerOptions } from "../../src/rpc/listener.ts";
 import { method } from "../../src/rpc/method.ts";
-import { frameBodyBytesMax } from "../../src/rpc/wire-limits.ts";
+import { frameBodyBytesMax, memberBytesMax } from "../../src/rpc/wire-limits.ts";
 import { clientHello, EchoService, env, peerHello, until } from "./echo-service.ts";
 
 const services: EchoService[] = [];
@@ -427,3 +427,23 @@ test("the owner gets no frames of a connection after closeWhere", async () => {
   await until(() => service.closings.length === 1, "the connection is gone");
   expect(service.messages).toEqual([]);
 });
+
+test("unfinished frames of members have a limit of their own, and do not count for clients", async () => {
+  const service = serve({ clientBytesMax: 1024 * 1024 });
+  service.greeting = { ...service.greeting, isMember: true };
+  const part = frame(frameKind.request, method.put, 1, (body) => body.skip(frameBodyBytesMax)).subarray(
+    0,
+    -1,
+  );
+  for (
+    let sent = 0;
+    sent < 2 * memberBytesMax && !service.lines.join().includes("hold more");
+    sent += part.length
+  ) {
+    const { socket, seen } = await rawConnection(service);
+    socket.write(helloFrame(peerHello));
+    for (let at = 0; at < part.length && !seen.isClosed; await Bun.sleep(0))
+      at += Math.max(0, socket.write(part.subarray(at)));
+  }
+  expect(service.lines.join()).toContain(`members hold more than ${memberBytesMax} bytes together`);
+}, 30_000);
