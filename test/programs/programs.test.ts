@@ -9,7 +9,8 @@ afterAll(cleanUp);
 const seed = Number(process.env["SEED"] ?? 20_261_201);
 
 test("random programs for 15 s: each call ends in time, each outcome is true, and each process ends", async () => {
-  const { problems, summary } = await runPrograms(seed, 15_000, () => {});
+  const { problems, summary, successes } = await runPrograms(seed, 15_000, () => {});
   process.stdout.write(`SEED=${seed}: ${summary}\n`);
   expect(problems, `SEED=${seed}`).toEqual([]);
+  expect(successes).toBeGreaterThan(0);
 }, 110_000);

@@ -10,6 +10,8 @@ const program = join(import.meta.dir, "program.ts");
 const stepsOfProgram = 250;
 /** A program that runs longer than this, in ms, has failed, because it would never end. */
 const programMsMax = 90_000;
+/** A process must end within this time, in ms, after its last line. Otherwise a closed client keeps it alive. */
+const exitMsMax = 5_000;
 /**
  * A program may keep this much more memory at its end, in bytes, because the engine returns the memory of its heap
  * late.
@@ -19,6 +21,8 @@ const grownBytesMax = 192 * 1024 * 1024;
 export interface ProgramsReport {
   readonly problems: readonly string[];
   readonly summary: string;
+  /** The number of puts, gets and deletes that succeeded. A history of failures alone is always linearizable. */
+  readonly successes: number;
 }
 
 interface End {
@@ -35,7 +39,7 @@ export async function runPrograms(
 ): Promise<ProgramsReport> {
   const prng = new Prng(seed);
   const problems: string[] = [];
-  const counts = { programs: 0, calls: 0, operations: 0 };
+  const counts = { programs: 0, calls: 0, operations: 0, successes: 0 };
   const untilMs = performance.now() + durationMs;
   await using cluster = await Cluster.start({ timings });
   const harm = new Harm(cluster, prng);
@@ -49,18 +53,19 @@ export async function runPrograms(
     await harming;
     counts.programs++;
     counts.operations += operations.length;
+    counts.successes += operations.filter(({ outcome }) => outcome === "ok").length;
     counts.calls += end?.calls ?? 0;
     const found = [...(end?.problems ?? []), ...problemsOf(operations, end, status)];
     found.push(...(await finalProblems(cluster, harm.ports, operations)));
     problems.push(...found.map((text) => `program ${number}: ${text}`));
     print(`program ${number}: ${end?.calls} calls, ${operations.length} of them checked`);
   }
-  const { programs, calls, operations } = counts;
+  const { programs, calls, operations, successes } = counts;
   const { kills, replaced, made } = harm;
   const summary =
     `${programs} programs, ${calls} calls, ${operations} operations checked; ${kills} kills, ${replaced} servers replaced, ` +
     `${made} new clusters at the same addresses`;
-  return { problems, summary };
+  return { problems, summary, successes };
 }
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
@@ -76,17 +81,23 @@ async function runProgram(
     }),
   );
   const timer = setTimeout(() => child.kill("SIGKILL"), programMsMax);
-  const lines = (await new Response(child.stdout).text()).trim().split("\n");
-  // The program has closed its clients when it prints its last line.
-  const endedMs = performance.now();
+  // The program has closed its clients when it prints its last line. Its output ends only when the process ends.
+  let lastLineMs = performance.now();
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of child.stdout) {
+    chunks.push(chunk);
+    lastLineMs = performance.now();
+  }
   const status = await child.exited;
   clearTimeout(timer);
+  const exitMs = performance.now() - lastLineMs;
+  const lines = Buffer.concat(chunks).toString().trim().split("\n");
   const said = lines
     .filter((line) => line !== "")
     .map((line) => JSON.parse(line) as Operation & { end?: unknown });
   const last = said.at(-1) as unknown as { end?: End };
   const end = typeof last?.end === "object" ? last.end : undefined;
-  if (performance.now() - endedMs > 3000) return { operations: [], end, status: 124 };
+  if (exitMs > exitMsMax) return { operations: [], end, status: 124 };
   return { operations: end === undefined ? said : said.slice(0, -1), end, status };
 }
 
