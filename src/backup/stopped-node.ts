@@ -104,7 +104,8 @@ export class StoppedNode {
       if (problem !== undefined)
         throw new KvraftError(
           "CORRUPTION",
-          `Cannot back up "${folder}": ${problem}; use another node's folder (kvraft doctor says what is wrong with this one)`,
+          `Cannot back up "${folder}": ${problem}; ` +
+            "use another node's folder (kvraft doctor says what is wrong with this one)",
         );
       const { index } = this.#store.applied;
       this.#index = index;

@@ -23,7 +23,8 @@ export function checkSource(context: Context, call: Call, { path }: ServerSource
   const { configPath } = call.settings;
   if (configPath !== undefined)
     throw usageError(
-      `-c and --config name the configuration of a client; give ${JSON.stringify(configPath)} as the last argument, without the flag`,
+      "-c and --config name the configuration of a client; " +
+        `give ${JSON.stringify(configPath)} as the last argument, without the flag`,
       command,
     );
   if (new GivenSettings({ ...context.environment }).hasServers) return;
