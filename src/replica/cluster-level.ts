@@ -41,8 +41,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The cluster's feature level, including a rise that is proposed but not applied yet. Valid only on a leader that has
-   * applied all entries of earlier terms, because only its own proposal can be pending then.
+   * The cluster's feature level, including a rise that this node has proposed but not applied yet. Valid only on a leader
+   * that has applied all entries of earlier terms: elsewhere, an unapplied entry might hold another leader's rise.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;

@@ -80,7 +80,7 @@ export class ClusterTime {
    */
   #leaseMs = 0;
   #atMs = 0;
-  /** The lease clock is known to keep running until this monotonic time. It caches the result of `#stopsAtMs`. */
+  /** The monotonic time, in ms, before which the lease clock will not pause. A cached result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
    * Used to pause the lease clock when commits stall. `#progressAtMs` is the last time (monotonic, in ms) at which the
@@ -105,7 +105,7 @@ export class ClusterTime {
   #checkedAtMs = 0;
   /** The timestamp of this leader's last command, in ms on the cluster's lease clock. 0 before its first command. */
   #stampedMs = 0;
-  /** The voters that have answered in the term `#heardTerm`. */
+  /** The voters that have replied to this node in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
   #heardTerm: Term = 0;
 
@@ -243,16 +243,15 @@ export class ClusterTime {
   }
 
   /**
-   * The wall clock of this node, as messages carry it. It is at least 1, because 0 in a message means that there is no
-   * time.
+   * This node's wall clock in ms, clamped to the range that a message allows. The minimum is 1, because 0 means "no time".
    */
   get #ownWallMs(): number {
     return Math.min(Math.max(this.#options.clock.wallMs(), 1), commandTimeMsMax);
   }
 
   /**
-   * On a serving leader, advances the lease clock to the monotonic time `nowMs`, or starts it in a new term. On any other
-   * node, resets `#servedTerm`.
+   * Updates the lease clock to the monotonic time `nowMs` if this node is a leader that serves requests. The first such
+   * call in a term starts the clock. On any other node, sets `#servedTerm` to 0.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -292,8 +291,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // Update the lease clock before recording this reply. In the other order, a preceding period without a quorum would go
-    // unnoticed, and the clock would not pause for it.
+    // Update the lease clock before recording this reply. If the leader had lost its quorum until now, the clock must skip
+    // that period, and the new reply would hide it.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();

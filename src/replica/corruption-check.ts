@@ -4,9 +4,9 @@
  *
  *     state hash = index varint, hash u32
  *
- * When the hashes of a majority are equal and this node has another one, its memory, its disk or its program is at
- * fault. The node stops, and reports between which entries the difference began. A lost message does no harm, because
- * the next one follows.
+ * If a majority agrees on a hash and this node's hash differs, this node's memory, disk or program is at fault. The node
+ * stops, and reports the range of entries in which it diverged. A lost message does no harm, because later hashes reveal
+ * the same difference.
  *
  * A node believes only hashes that arrive on connections which it has dialled itself. Any process can say hello as a
  * member, but it cannot answer at the address of a member.
@@ -35,7 +35,7 @@ export class CorruptionCheck {
   readonly #options: CorruptionCheckOptions;
   /** For each log index, the hash of each node's state after the node had applied that entry. This node is included. */
   readonly #hashes = new Map<Index, Map<NodeId, number>>();
-  /** The last log index at which the hash of this node's state was equal to that of a majority. */
+  /** The last log index at which this node's state hash matched the majority's. */
   #agreedIndex = 0;
 
   constructor(options: CorruptionCheckOptions) {
@@ -58,8 +58,8 @@ export class CorruptionCheck {
   }
 
   /**
-   * Notes the hash of another node's state, which that node has sent. Throws a DecodeError when the message cannot be
-   * read.
+   * Records a state hash received from a peer, and compares the hashes for its log index. Throws a DecodeError if the
+   * message is malformed.
    */
   heard(from: NodeId, reader: ByteReader): void {
     const [index, hash] = [reader.varint(), reader.u32()];

@@ -34,22 +34,19 @@ export interface DriverOwner {
    */
   storeStalled(forMs: number): void;
   storeRecovered(): void;
-  /** The Raft core uses a new configuration now. It may not be committed yet. */
+  /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
-  /** A configuration was applied, so it is committed. */
+  /** Called after a committed configuration entry (a change of the members) was applied. */
   configurationApplied(): void;
   /** All entries up to `index` are applied. */
   reached(index: Index): void;
-  /** The log of the leader begins after the end of this node's log. This node must fetch the state from `from`. */
+  /** Called when the leader `from` no longer has the log entries that this node needs. This node must fetch a snapshot. */
   snapshotOffered(from: NodeId): void;
-  /**
-   * This node is no longer the leader of the term that it led. Requests that wait for a result of that term may never
-   * get one.
-   */
+  /** Called when this node has lost the leadership. Its pending proposals and reads may never get a result. */
   lostLeadership(): void;
   /**
-   * Called before the driver takes messages from the core, once in a turn of the event loop. Requests that arrived in
-   * this turn can still be proposed.
+   * Called at the start of the driver's work in each turn of the event loop. Commands proposed from this callback are
+   * still processed in the same turn.
    */
   turnBegins(): void;
   /** Called after the last `send` of this turn of the event loop. The owner should flush its connections now. */
@@ -81,13 +78,12 @@ export interface DriverOptions {
  */
 const applySliceBytesMax = 128 * 1024;
 /**
- * Entries are applied for about this many milliseconds in one turn of the event loop. Then heartbeats and requests are
- * handled.
+ * The time budget for applying entries in one turn of the event loop, in ms. Keeps heartbeats and requests from starving.
  */
 const applyTurnMs = 4;
 /**
- * Changed client sessions are saved to the store before a memtable flush, in slices of about this many, so that the event
- * loop is not blocked for long.
+ * Before a memtable flush, changed client sessions are saved to the store. About this many are saved at a time, so that
+ * the event loop is not blocked for long.
  */
 const saveSliceSessions = 512;
 /**
@@ -126,8 +122,8 @@ export class Driver {
   #timer: Timer | undefined;
   #tickedAtMs: number;
   /**
-   * Committed entries that the core has returned, and the position in this array of the first one that is not applied
-   * yet.
+   * `#taken` is the batch of committed entries that is being applied. `#next` is the position of its first unapplied
+   * entry.
    */
   #taken: readonly Entry[] = [];
   #next = 0;
@@ -136,14 +132,14 @@ export class Driver {
   /** The last entry that the state machine has applied. */
   #appliedIndex: number;
   #appliedTerm: number;
-  /** The term in which this node led when the driver last checked it, or 0. */
+  /** The term in which this node was the leader at the last `#checkRole`, or 0 if it was not the leader. */
   #ledTerm = 0;
   /**
    * The last term in which this node, as the leader, has applied the first entry of its own term. A leader serves no
    * requests before that.
    */
   #readyTerm = 0;
-  /** Confirmed reads whose index is not applied yet, in the order of their indexes. */
+  /** Linearizable reads that a quorum has confirmed, and that wait for their read index to be applied. Sorted by index. */
   #unreadable: ReadState[] = [];
   /** The last Raft configuration that the driver has seen. Used to detect a change of the members. */
   #configuration: Configuration;
@@ -170,7 +166,7 @@ export class Driver {
   #workerSlices = 0;
   /** The number of consecutive ticks in which the store blocked applying and its background worker made no progress. */
   #heldUpTicks = 0;
-  /** The start of the current measurement of the write rate: how many ticks ago it was, and the applied index then. */
+  /** The current interval for measuring the write rate: the ticks since it began, and the applied index when it began. */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
 
@@ -196,7 +192,7 @@ export class Driver {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term;
   }
 
-  /** Passes a received message to Raft. Returns the reason if Raft rejects it as one that no correct member can send. */
+  /** Passes a received message to Raft. Returns an error text if the message violates the protocol. */
   step(message: Message): string | undefined {
     if (this.#isStopped) return undefined;
     let problem: string | undefined;
@@ -207,7 +203,7 @@ export class Driver {
     return problem;
   }
 
-  /** Proposes a command. A refusal does not make the driver run again, so a caller may try in each turn. */
+  /** Proposes a command. Only success schedules another run of the driver, so retrying in each turn causes no busy loop. */
   start(command: Bytes): StartResult {
     const result = this.#raft.start(command);
     if (result.ok) this.schedule();
@@ -305,8 +301,8 @@ export class Driver {
   }
 
   /**
-   * Returns the current monotonic time in ms, unless the tick timer is overdue. Then the process may just have been
-   * suspended, and the time of the last tick is returned.
+   * The last time at which this process is known to have been running (monotonic clock, in ms). Normally that is now. If
+   * the tick timer is overdue, the process may have been suspended, so the time of the last tick is returned.
    */
   get workedAtMs(): number {
     const { clock, tickMs } = this.#options;
@@ -314,9 +310,9 @@ export class Driver {
     return nowMs - this.#tickedAtMs > 3 * tickMs ? this.#tickedAtMs : nowMs;
   }
 
-  /** Stores the applied state durably, for an orderly stop. Then the next start has no entries to apply again. */
+  /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
   flushStore(): void {
-    // A snapshot is replacing the state. The next start finds the old or the new state, and both are complete.
+    // Do not flush while a snapshot is being installed. The next start finds either the old or the new state, complete.
     if (this.#isInstalling) return;
     this.#options.store.flushSealed();
     if (this.#appliedIndex === this.#sealedIndex) return;
@@ -370,8 +366,8 @@ export class Driver {
   }
 
   /**
-   * Reports to Raft whether the store is stalled, because such a node must not lead. A slow store that still makes
-   * progress is not stalled.
+   * Reports to Raft whether the store is stalled, because a node with a stalled store must not lead. A slow store that
+   * still makes progress is not stalled.
    */
   #checkStore(): void {
     // Two late ticks can run back to back, with no attempt to apply entries in between. Skip the check then.
@@ -453,7 +449,10 @@ export class Driver {
     this.#options.persister.saveRaftState(write, (error) => this.#wrote(write, error));
   }
 
-  /** Called when a write of the log has ended. After an error nothing in the file is reliable, so the node stops. */
+  /**
+   * Called when a write to the Raft log has finished. A failed write leaves the file in an unknown state, so the node
+   * stops.
+   */
   #wrote(write: Write, error: Error | undefined): void {
     if (this.#isStopped) return;
     if (error !== undefined) return this.#fail(error);
@@ -472,7 +471,8 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // Save sessions faster than applying changes them (at most one per entry), so that the flush can eventually start.
+        // Each applied entry can change one more session. Save two extra sessions per entry, so that saving catches up and
+        // the flush can start.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
@@ -487,8 +487,8 @@ export class Driver {
   }
 
   /**
-   * Returns how many bytes of entries may be applied now. The further the worker of the store is behind, the fewer they
-   * are. While a snapshot replaces the state, nothing may be applied.
+   * Returns how many bytes of entries may be applied now. The limit shrinks as the store's background work falls behind,
+   * and is 0 while a snapshot is being installed.
    */
   #applyBytesMax(): number {
     if (this.#isInstalling) return 0;

@@ -5,9 +5,9 @@ import { decodeMembers, type Members } from "./members/members.ts";
 import { commandBytesMax, membersMax } from "./replica-limits.ts";
 
 /**
- * Throws a DecodeError if an entry of the message could be stored but not applied. Such an entry in the log would stop
- * this node at each start. So all entries of a peer are checked before they enter the log. `level` is the highest feature
- * level that this node supports.
+ * Validates the entries received from a peer before they are appended to the log. Throws a DecodeError for an entry that
+ * this node would be unable to apply: once in the log, it would stop the node at every start. `level` is the highest
+ * feature level that this node supports.
  */
 export function checkEntries(message: Message, level: number): void {
   if (message.kind !== "append-entries") return;
@@ -26,7 +26,7 @@ function checkEntry({ kind, index, data }: Entry, level: number): void {
   else if (data.length > 0) throw new DecodeError(`entry ${index} has no command, but ${data.length} bytes`);
 }
 
-/** Throws a DecodeError if no correct leader can have proposed these members. */
+/** Throws a DecodeError if the list of members in entry `index` has no voter, has a duplicate, or is too long. */
 function checkMembers({ list, incoming }: Members, index: number): void {
   const ids = new Set(list.map(({ nodeId }) => nodeId));
   if (incoming.length === 0) throw new DecodeError(`the members of entry ${index} have no voter`);

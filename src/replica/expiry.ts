@@ -5,7 +5,7 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
 
-/** Without a backlog, one `expire` command processes at most this many leases and keys. That takes about a millisecond. */
+/** The most leases and keys that one `expire` command processes while expiry keeps up. That takes about a millisecond. */
 const usualCount = 256;
 /**
  * The rate at which a backlog of expired leases and keys is deleted, per ms. Each `expire` command is sized by the time
@@ -13,11 +13,12 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * Clients can put keys faster than that. So when the delay of expiry has grown by two of these steps (ms), the commands
- * get their largest size. Each further step allows one more command in flight, which slows the clients down.
+ * Controls how expiry speeds up when keys expire faster than they are deleted. Once deletion has fallen a further 2 *
+ * `delayStepMs` behind, `expire` commands get their maximum size. Each additional `delayStepMs` allows one more command in
+ * flight, which also slows down the clients' writes.
  */
 const delayStepMs = 1_000;
-/** At most this many of the largest commands are in flight. A write behind them waits for about a quarter of a second. */
+/** The most `expire` commands of maximum size in flight. A client's write queued behind this many waits about 250 ms. */
 const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
@@ -27,9 +28,9 @@ export interface ExpiryOptions {
 }
 
 /**
- * On the leader, proposes an `expire` command when a lease or a key has reached its deadline. The command lists neither:
- * the state machine decides what has expired when it applies the command. So a late or redundant one removes nothing
- * early.
+ * On the leader, proposes an `expire` command when a lease or a key has reached its deadline. The command names no leases
+ * or keys: the state machine finds the expired ones when it applies the command. So a late or redundant command removes
+ * nothing early.
  */
 export class Expiry {
   readonly #options: ExpiryOptions;
@@ -39,7 +40,10 @@ export class Expiry {
   #proposedMs = 0;
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
-  /** The shortest delay of expiry since the backlog began, in ms. After an outage the delay is long, but it shrinks. */
+  /**
+   * The smallest lag of deletion behind the deadlines, in ms, since the current backlog began. Expiry speeds up only when
+   * the lag grows beyond this baseline, so a long but shrinking lag after an outage does not slow clients down.
+   */
   #leastDelayMs = 0;
 
   constructor(options: ExpiryOptions) {
@@ -58,7 +62,7 @@ export class Expiry {
 
   /**
    * Proposes an `expire` command if a deadline has passed. Call after `ClusterTime.prepare` and before proposing a
-   * client's command, so that this command sees no expired lease or key (unless there is a backlog).
+   * client's command, so that the client sees no expired lease or key (unless there is a backlog).
    */
   proposeIfDue(): void {
     const { machine, time } = this.#options;

@@ -2,8 +2,8 @@ import type { Clock } from "../env/clock.ts";
 import type { Index, Message } from "../raft/types.ts";
 
 /**
- * The estimated age of a state in milliseconds, or "unknown" when this node has not caught up with a leader since its
- * start.
+ * How stale this node's data is estimated to be, in ms. "unknown" if the node has not caught up with a leader since it
+ * started.
  */
 export type Age = number | "unknown";
 
@@ -19,12 +19,11 @@ export interface FreshnessOptions {
 }
 
 /**
- * Estimates the age of this node's state, for stale reads. The messages of the leader say how far the log is committed.
- * When this node has applied the log up to there, its state is as new as the state of the leader was when the heartbeat
- * arrived.
+ * Estimates how stale this node's data is, for stale reads. Each heartbeat carries the leader's commit index. Once this
+ * node has applied that index, its data counts as up to date as of the heartbeat's arrival.
  *
- * A leader that has lost its connections notices this only after an election timeout. So the real age can be higher, by
- * this timeout and the time that a heartbeat needs to arrive.
+ * The estimate can be too low by one election timeout plus the heartbeat's travel time, because a partitioned leader takes
+ * an election timeout to notice the partition.
  */
 export class Freshness {
   readonly #options: FreshnessOptions;
@@ -33,8 +32,8 @@ export class Freshness {
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The oldest heartbeat that this node has not caught up with. Once `commit` is applied, the state counts as up to date as
-   * of `atMs`: the heartbeat's arrival, or an earlier time if this process was suspended then.
+   * The oldest heartbeat whose commit index is not applied yet. Once `commit` is applied, the data counts as up to date as
+   * of `atMs`. That is the heartbeat's arrival time, or the last tick if this process had just been suspended.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -56,7 +55,7 @@ export class Freshness {
     this.#next = undefined;
   }
 
-  /** Notes how far the log is committed. Called for each message of the leader that the core has accepted. */
+  /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
     // A heartbeat with `commit` 0 says nothing about how far behind this node is, so skip it. In other heartbeats, `held`

@@ -18,14 +18,12 @@ export interface LogCompactionOptions {
   readonly heldIndex: () => Index;
 }
 
-/**
- * Ticks between two checks whether old entries can be dropped. While there is more to drop, each tick drops one file.
- */
+/** Ticks between two checks for log files that can be deleted. When there are several, one is deleted per tick. */
 const lookEveryTicks = 20;
 
 /**
- * Drops the front of the log when the store durably holds the effects of those entries. A follower that lacks them gets
- * the state from the store, so no snapshot file is written.
+ * Deletes old log entries once the store has synced their changes to disk. No snapshot file is written: a follower that
+ * still needs those entries is sent the store's contents instead.
  */
 export class LogCompaction {
   readonly #options: LogCompactionOptions;
@@ -38,8 +36,8 @@ export class LogCompaction {
   tick(): void {
     if (++this.#ticks < lookEveryTicks) return;
     const { persister, store, limits, heldIndex } = this.#options;
-    // `store.applied` is the index in MANIFEST, the list of the store's files. Entries after that index may have been
-    // applied, but only the log holds them durably.
+    // `store.applied` is the last entry whose changes the store has synced to disk. Later entries must stay in the log,
+    // even if they are applied: they are replayed after a crash.
     const upTo = Math.min(store.applied.index, heldIndex());
     const isMore = persister.compact({
       upTo,

@@ -1,10 +1,7 @@
-/** Limits of a member that are not settings, and that more than one file uses. */
+/** Fixed limits of a replica that several files share. */
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
 
-/**
- * At most this many bytes of entries are on the way to one follower. A fast network needs this much to stay busy for
- * some milliseconds.
- */
+/** The most bytes of unacknowledged entries in flight to one follower: enough to keep a fast network busy for a few ms. */
 export const windowBytesMax = 4 * 1024 * 1024;
 /**
  * The largest command in bytes. The command must fit into a frame between peers, and its value must fit into a reply.
@@ -16,13 +13,11 @@ export const commandBytesMax = frameBodyBytesMax - 4096;
  */
 export const bornAheadMsMax = 60_000;
 /**
- * The largest number of members. Each member dials each other member. More members probably come from a mistake, such
- * as a server that joins as a new node at each start.
+ * The maximum number of members; every member connects to all others. A larger cluster is probably a mistake, such as a
+ * server that joins as a new node at each start.
  */
 export const membersMax = 64;
-/**
- * At most about this many bytes of rows are in one piece of a snapshot. The sender reads them in about a millisecond.
- */
+/** The approximate maximum size of one piece of a snapshot. The sender reads this much from its store in about 1 ms. */
 export const snapshotPieceBytes = 256 * 1024;
-/** At most this many received pieces of a snapshot wait for the worker of the store. */
+/** A snapshot download pauses when this many received pieces are waiting for the store to write them. */
 export const snapshotPiecesAheadMax = 4;

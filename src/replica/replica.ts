@@ -48,10 +48,10 @@ import { SnapshotFetch } from "./snapshot-fetch.ts";
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
 const transferMsMax = 1_000;
-/** A removed node stops this many milliseconds after it has learned of its removal, so that its last answers can leave. */
+/** A node that learns of its removal keeps running for this many milliseconds, so that it can send its last replies. */
 const removedLingerMs = 500;
 
-/** The connections that other nodes have dialled to this server, as the replica uses them. */
+/** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
    * Sends a message to a process on a connection that the process has dialled. Returns false when that is not possible.
@@ -64,10 +64,7 @@ export interface AcceptedConnections extends AcceptedPeers {
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
-  /**
-   * Returns the `host:port` at which other members can dial a process. The process announced it when it dialled this
-   * node.
-   */
+  /** Returns the peer address (`host:port`) that a process announced when it dialled this node. */
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /**
    * Returns the `host:port` at which clients can reach a process. The process announced it when it dialled this node.
@@ -81,7 +78,7 @@ export interface AcceptedConnections extends AcceptedPeers {
 
 /** The services on top of a replica, which answer requests. */
 export interface ReplicaServices {
-  /** The command of this entry was applied, with this result. */
+  /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
   /** Called when the reads registered by `Driver.readIndex(context)` may be answered: their read index is applied. */
   readable(context: number): void;
@@ -89,10 +86,7 @@ export interface ReplicaServices {
   /** The driver has finished its work in this turn of the event loop. Replies may be sent now. */
   turnEnds(): void;
   lostLeadership(): void;
-  /**
-   * A configuration entry was applied, or a fetched state with a configuration was installed. `removed` are the nodes
-   * that were removed by it.
-   */
+  /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
   membersChanged(removed: readonly NodeId[]): void;
   /**
    * The index of the oldest snapshot that a member is fetching, or Infinity. The entries after it must stay in the log,
@@ -196,36 +190,33 @@ export class Replica {
     return this.members.addressOf(this.members.inForce.list.find(({ role }) => role === "voter")?.nodeId);
   }
 
-  /** The addresses of all members for clients. An address that two members share is there only once. */
+  /** The addresses at which clients reach the members, without duplicates. */
   get serverAddresses(): readonly string[] {
     return [...new Set(this.members.inForce.list.map((member) => this.addresses.clientAddressOf(member)))];
   }
 
   /**
-   * Whether this node accepts connections of another node of its cluster. Only removed nodes are refused. An unknown
-   * node may be a new member whose configuration entry has not arrived here yet.
+   * Whether this node accepts connections from the peer `nodeId`. Removed nodes and this node's own id are refused.
+   * Unknown nodes are accepted: they may be new members whose configuration entry has not arrived here yet.
    */
   isWelcome(nodeId: string): boolean {
     return nodeId !== this.identity.nodeId && !this.members.isRemoved(nodeId);
   }
 
-  /**
-   * Called when a process of another node of this cluster has dialled this node. `address` is the `host:port` where the
-   * process says that other members find it.
-   */
+  /** Called when a peer has dialled this node. `address` is the `host:port` that the peer announced for dialling it back. */
   cameBack(nodeId: NodeId, start: ProcessStart, address: string | undefined): void {
     this.boots.met(nodeId, start);
     this.peers.cameBack(nodeId);
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
-  /** Returns the `host:port` for other members that a peer's current process announced when it dialled this node. */
+  /** Returns the peer address (`host:port`) that a node's current process announced when it dialled this node. */
   readonly announcedAddress = (id: NodeId) =>
     this.#options.accepted.addressOf(id, this.boots.admittedBoot(id) ?? "");
 
   /**
-   * Handles a message of another node. `side` says whether this node has accepted or dialled the connection. Throws a
-   * DecodeError when no honest member can have sent the message. The caller then closes the connection.
+   * Handles a message received from a peer. `side` says whether this node accepted or dialled the connection. Throws a
+   * DecodeError if the message is malformed or violates the protocol; the caller must then close the connection.
    */
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
@@ -375,8 +366,7 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // `maySend` may delay a message until a disk write is done, and then passes it to `#sendLater`. Report it as
-        // sent.
+        // If `maySend` delays the message for a disk write, `#sendLater` will send it. So report the message as sent.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
@@ -420,7 +410,7 @@ export class Replica {
     return bootId !== undefined && this.#options.accepted.sendBack(message, bootId);
   }
 
-  /** Sends a message that `maySend` has held back. Its term may be over by now. Then the receiver ignores it. */
+  /** Sends a message that `maySend` has delayed. If its term has ended meanwhile, the receiver ignores the message. */
   readonly #sendLater = (message: Message): void => {
     this.#send(message);
     this.peers.flush();
@@ -533,8 +523,8 @@ export class Replica {
   }
 
   /**
-   * Fetches the state from a leader that has offered it. This node may not know that leader yet, because the
-   * configuration comes with the state. Then this node dials the address that the leader has announced.
+   * Fetches the snapshot that the leader `from` has offered. If that leader is missing from this node's outdated list of
+   * members, first dials the address that the leader announced in its handshake.
    */
   #snapshotOffered(from: NodeId): void {
     if (!this.members.isMember(from)) {
@@ -545,7 +535,7 @@ export class Replica {
     this.#snapshotFetch.offered(from);
   }
 
-  /** Called when a fetched state has replaced the state in the store. The new state also holds the members. */
+  /** Called when a snapshot has replaced the store's contents. Resumes the driver with the snapshot's list of members. */
   #snapshotInstalled(): void {
     this.members.forgetSource();
     this.driver.installed(this.members.stored);

@@ -39,21 +39,15 @@ export interface SnapshotFetchOptions {
   readonly log: (line: string) => void;
   /** The highest feature level that this node supports. */
   readonly level: number;
-  /**
-   * Called when the offered state has a higher level (newer commands or formats) than this node supports. This node is
-   * too old for its cluster.
-   */
+  /** Called when the offered snapshot needs a higher feature level than this build supports. */
   readonly tooOld: (error: KvraftError) => void;
   /** Called when the store holds the new state durably. */
   readonly installed: () => void;
 }
 
-/** This node waits at most this many milliseconds for a piece of the state before it asks again. */
+/** The timeout of one request for a piece of a snapshot, in ms. The request is retried after a timeout. */
 const snapshotPieceMsMax = 5_000;
-/**
- * After a request without an answer, this node waits this many milliseconds before it asks again. Meanwhile a lost
- * connection may be restored.
- */
+/** The delay before an unanswered request for a snapshot piece is retried, in ms. Leaves time to reconnect. */
 const retryMs = 200;
 /**
  * After a failed transfer, this node waits this many milliseconds before it fetches from the same node again. The pause
@@ -62,20 +56,20 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A snapshot's sender counts as unresponsive only after this multiple of its slowest reply so far: after 12 s if that reply
- * took 3 s. Only then may a new leader take over a transfer that has had no errors.
+ * A snapshot download switches to a new leader only if its sender is unresponsive. Unless a request has failed, that means
+ * silent for at least this multiple of its slowest reply: 12 s if that reply took 3 s.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
 const progressEveryMs = 5_000;
 
 /**
- * Fetches the state from the member that offered it, when the logs no longer hold the entries that this node lacks. The
- * store writes the rows to files beside its present files, and works as before until all rows and the checksum are
- * found correct. Then one new MANIFEST, the file that names all files of the store, replaces the state.
+ * Downloads a snapshot when the leader's log no longer has the entries that this node lacks. The store writes the received
+ * rows to new files, and keeps serving its old data until all rows and the checksum are verified. It then switches to the
+ * new files atomically, by replacing its MANIFEST.
  *
- * There is one transfer at a time, and one request for a piece at a time. New requests wait while the worker of the
- * store is behind. A lost piece is requested again.
+ * Only one transfer runs at a time, and it requests one piece at a time. It pauses while the store is behind with writing.
+ * A lost piece is requested again.
  */
 export class SnapshotFetch {
   readonly #options: SnapshotFetchOptions;
@@ -88,12 +82,12 @@ export class SnapshotFetch {
   }
 
   /**
-   * Called when a leader offers its state. The leader repeats the offer until this node has the state. An offer starts
-   * a transfer if none is under way, except during the pause after a failed transfer from the same node. Without this
-   * pause a damaged state would be fetched again and again.
+   * Called when a leader offers a snapshot, which it does repeatedly until this node has one. Starts a transfer if none is
+   * running. After a failed transfer, offers from the same node are ignored for a while, so that a damaged snapshot is not
+   * fetched in a tight loop.
    *
-   * An offer of another node replaces the source of the present transfer only when that source no longer answers.
-   * Otherwise each change of the leader would send the transfer back to its start.
+   * An offer from a new leader aborts a running transfer only if the current sender is unresponsive. Otherwise every
+   * election would restart the download.
    */
   offered(from: NodeId): void {
     if (this.#transfer !== undefined) return this.#transfer.replaceBy(from);
@@ -101,7 +95,7 @@ export class SnapshotFetch {
     if (!isPausing) void this.#run(new Transfer(this.#options, from), from);
   }
 
-  /** Stops the transfer. No state is installed any more. */
+  /** Aborts the running snapshot transfer, if there is one. */
   stop(): void {
     this.#transfer?.stop();
   }
@@ -149,13 +143,13 @@ class Transfer {
    * pending.
    */
   #askedAtMs: number | undefined;
-  /** The longest time that the sender of the state has taken for an answer, in milliseconds. */
+  /** The slowest response time of the snapshot's sender so far, in ms. */
   #slowestMs = 0;
   /** Resolves the pending request with `result`, without waiting for its reply. */
   #giveUp: (result: CallResult) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
-  /** Whether this transfer ends because another node will send the state instead. */
+  /** Whether `replaceBy` has aborted this transfer, so that a new leader can send the snapshot instead. */
   #isReplaced = false;
   #refusal: KvraftError | undefined;
 
@@ -187,8 +181,8 @@ class Transfer {
   }
 
   /**
-   * Fetches and installs the snapshot. Resolves with the reason if that failed. Otherwise resolves with undefined: the
-   * state is installed, or is not needed any more.
+   * Fetches and installs the snapshot. Resolves with an error text on failure, or with undefined if the snapshot was
+   * installed or is no longer needed.
    */
   async run(): Promise<string | undefined> {
     const { driver, store, log, level, tooOld } = this.#options;
@@ -241,7 +235,7 @@ class Transfer {
     if (why !== undefined) return why;
     if (head.revision < store.sequence)
       return `the offered state has revision ${head.revision}, but this node already has revision ${store.sequence}`;
-    // `beginInstall` refuses the state when this node has got the missing entries of the log in the meantime.
+    // `beginInstall` returns false if this node has meanwhile caught up through the log, and no longer needs the snapshot.
     if (!driver.beginInstall(head.index)) return undefined;
     this.#install!.finish({
       sequence: head.revision,

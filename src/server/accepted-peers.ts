@@ -28,8 +28,8 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Registers a peer's incoming connection after its handshake. For sending, it replaces an older one with the same
-   * `purpose` (control or bulk) from the same process, which `bootId` identifies.
+   * Registers a peer's incoming connection after its handshake. From now on it is used for sending, instead of any older
+   * connection with the same `nodeId`, `bootId` and `purpose` (control or bulk).
    */
   add(nodeId: NodeId, bootId: string, purpose: HelloPurpose, connection: Connection<ConnectionInfo>): void {
     this.#connections.set(nameOf(nodeId, bootId, purpose), connection);

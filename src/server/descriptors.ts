@@ -14,27 +14,24 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The check of the file descriptor limit assumes at least this many other members, because a smaller cluster may grow. */
+/** The file descriptor limit is checked as if this node had at least this many peers, so that a small cluster can grow. */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
  * log, the worker of the store, files that are being written or synced, and DNS lookups.
  */
 const processDescriptors = 56;
-/**
- * The number of connections that are reserved for processes that have just connected. The server does not know yet whether
- * they are members or clients.
- */
+/** Connections reserved for handshakes in progress, during which the server cannot yet tell peers from clients. */
 const newConnectionsMin = 24;
 /**
- * The number of connections that this node opens to each other member: one for control messages, one for large messages, and
- * a second one of each while the first one does not answer.
+ * The most connections that this node opens to each peer: one for control messages, one for large messages, and a
+ * replacement for each while the original is unresponsive.
  */
 const dialledPerMember = 4;
 const acceptedPerMember = 2 * (connectionsOfOneKindMax + unadmittedConnectionsMax);
 
 export interface Descriptors {
-  /** The maximum number of descriptors that the process may have. Undefined means unknown; then nothing is limited. */
+  /** The process's file descriptor limit. If it is unknown (undefined), only the configured connection limits apply. */
   readonly limit: number | undefined;
   /** The number of members besides this node. */
   readonly others: number;
@@ -47,8 +44,8 @@ export function connectionsMaxOf({ limit, others }: Descriptors, wanted: number)
 }
 
 /**
- * Returns how many descriptors remain for accepted connections. The others are for files, and for connections that this node
- * opens to members.
+ * Returns how many file descriptors remain for incoming connections, after reserving those for files and outgoing
+ * connections.
  */
 function roomOf({ limit, others }: { readonly limit: number; readonly others: number }): number {
   return limit - processDescriptors - dialledPerMember * others - 2 * openTablesMaxOf(limit);
@@ -63,8 +60,8 @@ export function clientsMaxOf(descriptors: Descriptors, connections: number, want
 }
 
 /**
- * Returns how many connections the port for clients may have when peers have a port of their own. These are the connections
- * of clients, and a few that have not sent a hello yet.
+ * Returns the connection limit of the client port, when peers use a separate port: `clientsMax`, plus a reserve for
+ * handshakes in progress.
  */
 export function clientPortConnectionsMaxOf(clientsMax: number): number {
   return clientsMax + newConnectionsMin / 2;

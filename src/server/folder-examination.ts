@@ -64,7 +64,7 @@ export function* examineDataFolder(env: CheckEnv, folder: string): Generator<Doc
   }
 }
 
-/** Throws when the folder is not a data folder. This check comes before the lock, because the lock creates a file. */
+/** Throws if `folder` is not a data folder. Call before locking, so that no LOCK file is created in an unrelated folder. */
 function checkIsDataFolder({ disk }: CheckEnv, folder: string): void {
   const isData = (name: string) => name.endsWith(".log") || name.endsWith(".run") || name === "MANIFEST";
   const hasData = (part: string) => disk.list(`${folder}/${part}`).some(isData);
@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * Writes to the Raft log are numbered. This is the number of the last one that the file `admitted` records as durable.
-   * A log that ends before it has lost data.
+   * The serial number of the last Raft log write known to be synced, according to the file `admitted`. A log that lacks
+   * this write has lost data.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -134,8 +134,8 @@ class Examination {
   }
 
   /**
-   * Verifies the files `boots` (this server's starts) and `admitted` (what it remembers of its peers), and sets
-   * `#batchMin`. Skipped for a server that is in no cluster yet, which need not have them.
+   * Verifies the files `boots` (this server's starts) and `admitted` (its records of its peers), and sets `#batchMin`.
+   * Skipped until the server is in a cluster, because the files are optional before that.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -274,7 +274,7 @@ class Examination {
       log.firstIndex === firstIndex &&
       firstEntry?.kind === "config" &&
       equalBytes(firstEntry.data, encodeMembers(identity.members));
-    // An entry that cannot be read was reported already.
+    // Do not report an unreadable first entry here: it is already among `findings`.
     if (isSame || isForming || (firstEntry === undefined && findings.length > 0)) return;
     const found = firstEntry === undefined ? "a log without entries" : "another first entry";
     this.#find(

@@ -19,16 +19,19 @@ export interface FormRequest {
   readonly place: number;
   readonly nodeId: NodeId;
   readonly servers: string;
-  /** The checksum of the backup from which the sender's data folder was restored. Empty for an empty folder. */
+  /** The checksum of the backup from which the sender's data folder was restored, or "" if it was not restored. */
   readonly backup: string;
-  /** The cluster that the first server proposes. Undefined in a request that only asks for the state of the other server. */
+  /**
+   * The new cluster, as proposed by the first server in the configured list. Undefined if the request only polls the
+   * receiver's state.
+   */
   readonly prepare: { readonly clusterId: string; readonly members: Members } | undefined;
 }
 
 export interface FormReply {
   readonly place: number;
   readonly nodeId: NodeId;
-  /** The checksum of the backup from which the folder of the answering server was restored. Empty for an empty folder. */
+  /** The checksum of the backup from which the replying server's data folder was restored, or "" if it was not restored. */
   readonly backup: string;
   readonly state: FormationState;
   readonly clusterId: string;

@@ -27,11 +27,11 @@ export interface FormationOptions {
   readonly level: number;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
-  /** Logs a line that says for which servers this one waits, and why. Called only when this line has changed. */
+  /** Logs which servers are holding up the cluster's formation, and why. Called only when the text changes. */
   readonly log: (line: string) => void;
   /**
-   * Writes the first log entries to disk, and then calls `done`. They contain the members of the new cluster and its level.
-   * This happens before the state "formed" is stored, because a server in this state must have these entries.
+   * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Called
+   * before the state "formed" is stored, so that even after a crash a formed server has these entries.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
 }
@@ -90,14 +90,17 @@ export class Formation {
     return this.#done.promise;
   }
 
-  /** Stops sending requests and closes the connections. The promise of `run` is not settled by this. */
+  /** Stops sending requests and closes the connections. Does not settle the promise that `run` returned. */
   stop(): void {
     this.#isOver = true;
     this.#timer?.cancel();
     for (const end of this.#ends.values()) void end.close();
   }
 
-  /** Answers another server's request to form a cluster. If it proposes an acceptable cluster, stores that first. */
+  /**
+   * Answers another server's request to form a cluster. An accepted proposal is saved to disk before the reply is
+   * returned.
+   */
   answer(request: FormRequest): FormReply {
     const refusal = this.#accept(request);
     const { place, nodeId, state, clusterId } = this.#identity;
@@ -207,8 +210,8 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a different cluster than this server. Having no cluster id yet is no conflict, except on
-   * the first server of the list, which is the one that creates the id.
+   * Throws if `server` is forming a cluster whose id differs from this server's. A server without a cluster id just waits
+   * for the proposal. The exception is the first server in the list: it creates the id, so it must have lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -230,8 +233,8 @@ export class Formation {
   }
 
   /**
-   * Creates the new cluster, and stores it with the state "forming". Called on the first server when all others have
-   * accepted.
+   * Creates the cluster id and the list of members, and stores them with the state "forming". Runs on the first server in
+   * the configured list, once all other servers have accepted its request.
    */
   #begin(replies: readonly FormReply[]): void {
     const { servers, newId, level } = this.#options;

@@ -39,8 +39,8 @@ const askEveryMs = 500;
 const askTimeoutMs = 5_000;
 
 /**
- * Asks the leader of a cluster to make this server a learner, or to store the new address of a member. The request is
- * sent again until the leader has answered, because an answer may get lost. A repeated request changes nothing.
+ * Asks a cluster's leader to add this server as a learner, or to update its address if it is already a member. The request
+ * is idempotent, and is retried until it succeeds or is refused permanently.
  */
 export class Joining {
   readonly #options: JoiningOptions;
@@ -51,7 +51,7 @@ export class Joining {
    * gone.
    */
   #learned: readonly Address[] = [];
-  /** The position of the last chosen server in the list of all known servers (see `#nextServer`). */
+  /** The round-robin position of `#nextServer` in the list of known servers. */
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;
@@ -68,7 +68,7 @@ export class Joining {
     return this.#done.promise;
   }
 
-  /** Stops sending requests and closes the connection. The promise of `run` is not settled by this. */
+  /** Stops sending requests and closes the connection. Does not settle the promise that `run` returned. */
   stop(): void {
     this.#isOver = true;
     this.#timer?.cancel();
@@ -101,7 +101,7 @@ export class Joining {
   }
 
   /**
-   * Called when a request has got no answer. The next request goes to another server, because this one may be gone for good.
+   * Called when a join request got no reply. Switches to the next server, because the one just tried may never come back.
    */
   #failed(text: string): void {
     this.#tell(text);
@@ -121,13 +121,11 @@ export class Joining {
     if (!retryable)
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", `Cannot join the cluster: ${text}`);
     this.#tell(text);
-    // ErrWrongLeader comes from a server that does not lead. Other refusals come from the leader, which is asked again.
+    // Switch servers only after ErrWrongLeader. Any other refusal comes from the leader, so the retry goes there again.
     if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
   }
 
-  /**
-   * Chooses the server for the next request: the leader if the last server has named it, otherwise the next known server.
-   */
+  /** Chooses the server for the next join request: `named`, the leader from a redirect, or else the next known server. */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
     if (servers !== "") this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);

@@ -43,7 +43,7 @@ export interface KVServerOptions {
   readonly log?: (level: LogLevel, line: string) => void;
   /** The clock, disk and network. The real ones by default. */
   readonly env?: Env;
-  /** A server of the cluster that this server joins if it belongs to none yet. */
+  /** The address of any member of the cluster to join. A server that already belongs to a cluster stays in that cluster. */
   readonly join?: Address;
   /**
    * The highest level that the server supports. The level says which commands and formats the cluster may use
@@ -56,9 +56,9 @@ export interface KVServerOptions {
 const watchFolderEveryMs = 1_000;
 
 /**
- * Starts a server: locks its data folder, listens, and forms or joins a cluster if the server belongs to none yet. Resolves
- * when the server listens. Throws a KvraftError when the server cannot start. Then all files and ports are closed again, but
- * a new file `identity` may remain in the folder.
+ * Starts a server: locks its data folder, listens, and forms or joins a cluster if it belongs to none yet. Resolves when
+ * the server listens. On failure, closes all files and ports and throws a KvraftError; a new file `identity` may remain in
+ * the folder.
  */
 export async function startKVServer(config: ServerConfig, options: KVServerOptions = {}): Promise<KVServer> {
   return KVServer.start(config, options);
@@ -166,9 +166,9 @@ export class KVServer {
   }
 
   /**
-   * Shuts the server down cleanly: transfers the leadership, stores the applied state, and sends the last replies. May be
-   * called again. If the store cannot be written, `stopped` resolves with the error. No data is lost then, because the
-   * next start applies the log again.
+   * Shuts the server down cleanly: transfers the leadership, flushes the store, and sends the last replies. Safe to call
+   * more than once. If the flush fails, `stopped` resolves with the error, but no data is lost: the next start replays the
+   * log.
    */
   async stop(): Promise<void> {
     if (!this.#isStopping) {
@@ -186,8 +186,8 @@ export class KVServer {
   }
 
   /**
-   * Applies new settings to the running server: `history`, and the `limits` named in `liveLimits`. The others need a
-   * restart.
+   * Applies new settings to the running server: `history`, and the `limits` named in `liveLimits`. Any other limit changes
+   * only at a restart.
    */
   reload({ history, limits }: Pick<ServerConfig, "history" | "limits">): void {
     Object.assign(this.#config.history, history);
@@ -333,10 +333,7 @@ export class KVServer {
     return { ...welcome, isMember };
   }
 
-  /**
-   * Registers a peer's new connection with the connection limits. Returns the reason if it must be refused, else
-   * undefined.
-   */
+  /** Counts a peer's new connection against the connection limits. Returns an error text if it must be refused. */
   #admit(
     connection: Connection<ConnectionInfo>,
     hello: Hello,
@@ -428,8 +425,8 @@ export class KVServer {
   }
 
   /**
-   * Answers a server that wants to form a cluster. Returns undefined when the proposed cluster could not be stored. Then
-   * this server stops with an error.
+   * Answers a server that wants to form a cluster. If saving the proposed cluster to disk fails, stops this server and
+   * returns undefined.
    */
   #formReply(request: FormRequest): FormReply | undefined {
     try {
@@ -502,8 +499,8 @@ export class KVServer {
 }
 
 /**
- * Whether peers may send requests of this method. Peers may send all requests that clients may send, because they forward
- * requests of clients, and read snapshots in the same way as clients.
+ * Whether peers may send requests with this method number. They may use every client method, because they forward clients'
+ * requests and download snapshots as clients do.
  */
 function isForPeers(number: number): boolean {
   return number <= clientMethodMax;

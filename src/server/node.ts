@@ -27,10 +27,7 @@ const expireEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted"> {
   readonly accepted: AcceptedConnections;
-  /**
-   * A server of the cluster, from the flag --join. While the log of this node names no members, this node asks that server
-   * which node leads.
-   */
+  /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
   /** Called when a committed configuration has changed the members. `removed` are the nodes that are no members any more. */
   readonly membersChanged: (removed: readonly NodeId[]) => void;
@@ -127,7 +124,7 @@ export class Node {
     this.service.left(connection);
   }
 
-  /** Answers a request of a client, or of a member that forwards it. */
+  /** Handles a client's request, received directly or forwarded by a peer. */
   request(connection: Connection<ConnectionInfo>, frame: Frame): void {
     this.#requests.handle(connection, frame);
   }
@@ -154,8 +151,7 @@ export class Node {
   }
 
   /**
-   * Returns the callbacks for `Replica`. They use fields that are set later in this class's constructor, so they must not
-   * be called before it returns.
+   * Returns the callbacks for `Replica`. They must not run until the `Node` constructor has set the fields that they use.
    */
   #services(): ReplicaServices {
     const heldIndex = () => this.#snapshotRequests.heldIndex;

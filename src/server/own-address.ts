@@ -32,17 +32,16 @@ export interface OwnAddressOptions {
 }
 
 /**
- * Keeps the address and the name of this node up to date in the list of members. The other nodes use that list, not their
- * configuration files. When the entry of this node differs from its configuration, this node asks the leader to change
- * the entry.
+ * Keeps this node's address and name up to date in the replicated list of members, which is where peers look them up. If
+ * the list disagrees with this node's configuration, asks the leader to update the list.
  */
 export class OwnAddress {
   readonly #options: OwnAddressOptions;
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The server warns when its configured `servers` differ from the cluster's members. This holds the members in the last
-   * such warning, to avoid repeating it.
+   * The member addresses in the last warning that the configured `servers` differ from the cluster's members. Used to
+   * avoid repeating that warning.
    */
   #loggedMembers = "";
 
@@ -59,8 +58,8 @@ export class OwnAddress {
     const { nodeId, join } = this.#options;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // A node that knows no members yet normally waits for the leader to send it the log. That never happens if it was
-    // removed, or if all members have moved. So it also sends a join request to the servers that it knows.
+    // A newly joined node knows no members until the leader sends it the log. If the node was removed meanwhile, or all
+    // members have moved, it would wait for ever. So repeat the join request to the known servers.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);
@@ -126,7 +125,7 @@ export class OwnAddress {
   }
 }
 
-/** Returns the addresses of a node, and its name if it has one, for people. */
+/** Formats a node's addresses and its name, if it has one, for a log line. */
 function placeOf({ address, peerAddress, name }: Profile): string {
   const place = peerAddress === undefined ? address : `${address} (members: ${peerAddress})`;
   return name === undefined ? place : `${place} as ${name}`;

@@ -20,7 +20,7 @@ export interface Applicant {
  * Limits the connections of peers. Any process can claim to be a peer, so without a limit one process could use up the
  * connections that members and clients need.
  *
- * When a node has too many connections, its oldest is closed, because a member opens a new one when an old one hangs.
+ * When a peer has too many connections, the oldest is closed: it is probably a hung one that the peer has replaced.
  * Processes that have not passed the checks in replica/boots/admission.ts have a separate quota, so that a server on a
  * copied data folder cannot evict the connections of the real member.
  */

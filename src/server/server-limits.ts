@@ -11,9 +11,8 @@ export const connectionsOfOneKindMax = 3;
  */
 export const unadmittedConnectionsMax = 2;
 /**
- * At most this many connections may come from nodes that this server does not know as members. A new server knows no members
- * yet, so the limit then applies to the members, too. If this server may open only few files and connections, the limit is
- * lower, but at least `unknownPeerConnectionsMin`.
+ * The limit on incoming connections from peers that are not in this server's list of members. For a newly joined server,
+ * that means all peers. A shortage of file descriptors lowers the limit, down to `unknownPeerConnectionsMin`.
  */
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;
@@ -24,8 +23,8 @@ export const unknownPeerConnectionsMin = 16;
 export const formConnectionsMax = 16;
 
 /**
- * In one turn of the event loop, a server reads the input of clients for at most this many milliseconds, and at most this
- * many bytes. The rest waits for later turns, so that much input cannot delay heartbeats.
+ * The time and the bytes that a server may spend on reading input from clients in one turn of the event loop. The rest
+ * waits for later turns, so that a flood of requests cannot delay heartbeats.
  */
 export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;

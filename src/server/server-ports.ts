@@ -36,7 +36,7 @@ export class ServerPorts {
   /** The last warning about too few file descriptors. Used to avoid logging it twice in a row. */
   #loggedProblem = "";
 
-  /** Throws when the server cannot listen on one of its ports. Then it listens on none of them. */
+  /** Opens the server's ports. If one cannot be opened, closes any that is already open, and throws. */
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;

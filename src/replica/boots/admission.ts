@@ -10,23 +10,17 @@ export interface AdmissionOptions {
   readonly clock: Clock;
   readonly boots: BootList;
   readonly memory: BootMemory;
-  /** Timeout for a question to another node's process, in ms. After it, this node retries or goes on without the answer. */
+  /** How long this node waits for a peer's reply, in ms, before it retries or continues without the reply. */
   readonly silenceMs: number;
-  /**
-   * Returns the newest boot of a node that a leader has written into the replicated state. A boot is one start of the
-   * node's process, with a number and a random id.
-   */
+  /** Returns a node's latest boot (process start) as recorded in the replicated state. */
   readonly replicated: (nodeId: NodeId) => Boot | undefined;
   readonly isMember: (nodeId: NodeId) => boolean;
-  /**
-   * Sends a message to the process with this boot id (each start of a node has its own), and to no other process of the
-   * node. Returns false when there is no connection with it.
-   */
+  /** Sends a message to the process of `nodeId` that `bootId` identifies. Returns false if that process is not connected. */
   readonly send: (nodeId: NodeId, bootId: string, message: BootMessage) => boolean;
   readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when this node stops accepting Raft messages from a peer's process, because it has probably exited or is
-   * refused now. Raft must forget the replication progress of that peer.
+   * Called when this node stops accepting Raft messages from a peer's process that has probably exited, or has been
+   * refused. Raft must forget that peer's replication progress.
    */
   readonly ended: (nodeId: NodeId) => void;
   /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
@@ -34,15 +28,15 @@ export interface AdmissionOptions {
   /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
   readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
   /**
-   * Called when the member `by` reports that it ignores this process for now, because an earlier process with the same
-   * node id still answers it.
+   * Called when the member `by` reports that it is ignoring this process, because an earlier process with the same node id
+   * is still running.
    */
   readonly waits: (by: NodeId) => void;
   /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/** A peer's new process must wait until its previous process has exited. The previous one is pinged this often, in ms. */
+/** While a peer's new process waits for the previous one to exit, this node pings the previous one this often, in ms. */
 const askEarlierEveryMs = 250;
 /** When `Admission` remembers more nodes than this, it forgets those that are neither connected nor members. */
 const nodesMax = 256;
@@ -68,8 +62,8 @@ interface Applicant {
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * Earlier starts of the peer that its data folder must list, by boot id. Members remember these starts, so a folder that
-   * lacks one is a copy or was rolled back. Holds only those that the peer has not confirmed yet.
+   * The earlier boots that the peer has yet to confirm, by boot id. Members have seen these boots, so a data folder
+   * without a record of one is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
   /** The members that have not yet replied to the `ask-member` request about this peer. */
@@ -84,14 +78,14 @@ interface NodeProcesses {
   admitted: ProcessStart | undefined;
   applicant: Applicant | undefined;
   /**
-   * The newest process of this peer that waits to be checked. Its turn comes when `applicant` has passed, failed or
-   * disconnected.
+   * The newest process of this peer that is queued for checking. It replaces `applicant` once `applicant` has passed,
+   * failed or disconnected.
    */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Pending rollback checks for a peer that is already accepted: earlier starts of the peer that this node learned of late.
-   * The peer must still confirm that its data folder lists them.
+   * Earlier boots of the peer that this node learned of only after admitting it. To rule out a rollback, the peer must
+   * still confirm that its data folder lists them.
    */
   readonly lateProofs: Map<string, Boot>;
 }
@@ -132,8 +126,8 @@ export class Admission {
   }
 
   /**
-   * Called when a connection with a process of another node was opened, by either side. Begins the checks that a new
-   * process must pass.
+   * Called for each new connection with a peer, incoming or outgoing. If the peer's process is new, starts checking it for
+   * a copied or rolled-back data folder.
    */
   met(nodeId: NodeId, start: ProcessStart): void {
     const node = this.#processesOf(nodeId);
@@ -150,10 +144,7 @@ export class Admission {
     this.#schedule();
   }
 
-  /**
-   * Returns what this node and the replicated state remember of a node: its last starts (boots), its term and its log
-   * index.
-   */
+  /** Returns a peer's last known boots, term and log index, from this node's own records and the replicated state. */
   remembered(nodeId: NodeId): Remembered {
     const known = this.#options.memory.of(nodeId);
     return {
@@ -189,7 +180,7 @@ export class Admission {
         waits(from);
         return;
       case "refused":
-        // Nothing to do here: `MemberBoots` handles a peer's message that it refuses this node.
+        // `MemberBoots.heard` handles this kind of message.
         return;
     }
     this.#schedule();
@@ -334,8 +325,8 @@ export class Admission {
   }
 
   /**
-   * Asks a member what it remembers of the node `about`. Returns false when no admitted process of the member is
-   * connected.
+   * Asks `member` for the boots, term and log index that it has recorded for the node `about`. Returns false if the
+   * request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
@@ -352,14 +343,14 @@ export class Admission {
   }
 
   /**
-   * Called when the replicated record of a peer's last start may have changed. Checks the peer's current process against
-   * that record.
+   * Called when a peer's latest boot in the replicated state may have changed. Repeats the check that the peer's data
+   * folder was not rolled back.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // If `boot` is a later start than the peer's accepted process, the peer has restarted since. That is no sign of a
-    // rollback, and the new process is checked when it connects.
+    // A recorded boot that is newer than the admitted process means that the peer has restarted, not that it was rolled
+    // back. The new process is checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -377,8 +368,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // Ask the newly accepted peer what it remembers of the other nodes: it may reveal a rollback that this node has missed.
-    // Skip nodes whose check has not reached the phase `members`; that phase asks by itself.
+    // Ask the newly admitted peer for its records of every other node: they may reveal a rollback that this node has
+    // missed. Skip applicants before the phase `members`, because `#askMembers` will ask about them later.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -400,9 +391,9 @@ export class Admission {
   }
 
   /**
-   * Checks a peer's process for a copied or rolled-back data folder, using what a member remembers of that peer. On a
-   * mismatch, refuses the process and returns false. Otherwise adds the peer's remembered starts to `toProve`, for the peer
-   * to confirm.
+   * Compares a peer's handshake (`start`) with a member's records of that peer (`remembered`). If they reveal a copied or
+   * rolled-back data folder, refuses the process and returns false. Otherwise adds the recorded boots to `toProve`, for
+   * the peer to confirm.
    */
   #passes(
     nodeId: NodeId,

@@ -30,8 +30,8 @@ export class BootList {
   readonly #file: DiskFile;
 
   /**
-   * Creates an empty file `boots`, durably, unless it exists. Do not call this for a member of an existing cluster: there
-   * a missing file means that the folder has lost data.
+   * Durably creates an empty file `boots`, unless it exists. Never call this for a node that is already in a cluster: an
+   * empty file would hide that its folder has lost data.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
@@ -47,8 +47,8 @@ export class BootList {
       checkHeader(path, file.read(0, headerBytes));
       const count = Math.floor((file.size() - headerBytes) / bootBytes);
       for (let number = 1; number <= Math.max(1, count); number++) {
-        // The last record may be damaged, because a crash may have interrupted its write. But a list without any whole
-        // record counts as damaged.
+        // Tolerate a damaged last record, because a crash may have interrupted its write. At least one record must be
+        // intact, though.
         const mayBeTorn = number === count && number > 1;
         if (readBoot(file, number) === undefined && !mayBeTorn) throw damaged(path, number);
       }
@@ -101,8 +101,8 @@ export class BootList {
   }
 
   /**
-   * Whether `folder` is still the folder that this process has opened. Returns false when a person has removed or moved
-   * it, even if another folder has its name now. Returns true when the disk reports another error.
+   * Whether the path `folder` still leads to the data folder that this process opened. Returns false if the folder was
+   * removed, moved or replaced. Disk errors other than NOT_FOUND prove nothing, so they return true.
    */
   isIn(disk: Disk, folder: string): boolean {
     try {

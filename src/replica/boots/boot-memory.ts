@@ -1,7 +1,7 @@
 /**
- * Stores what this node remembers of the processes of the other nodes, and how far its own log went. The file
- * `admitted` has two slots, and each slot is a complete copy of this memory. Writes go to them in turns, so the older copy
- * survives a torn write.
+ * The file `admitted`, which is used to detect rolled-back data folders. It records each peer's last boot, term and log
+ * index, and where this node's own log ends. The file has two slots that each hold all this data. Writes alternate between
+ * the slots, so the older one survives a torn write. The format:
  *
  *     admitted = slot, slot
  *     slot     = "KVAD", crc u32 over what follows, version u8 (2), write u53, logBatch u53, count varint, node*,
@@ -37,7 +37,10 @@ interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /** Track the saving of `term`: `writtenTerm` is the value last handed to the disk, `durableTerm` the value last synced. */
+  /**
+   * `writtenTerm` is the value of `term` in the last write that was started, `durableTerm` in the last one that was
+   * synced.
+   */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -56,8 +59,8 @@ const versionOldest = 1;
 /** The file `admitted` holds two copies (slots) of its data, which are overwritten in turn. This is the size of one. */
 const slotBytes = 8192;
 /**
- * This node remembers at most this many other nodes: twice the largest number of members. They fit into `slotBytes`,
- * even if all numbers in them are as large as possible.
+ * The maximum number of peers in the file `admitted`: twice the size of the largest cluster. This many records always fit
+ * into `slotBytes`.
  */
 const nodesMax = 128;
 
@@ -71,7 +74,7 @@ export class BootMemory {
   #isWriting = false;
   #write: number;
   #logBatch: number;
-  /** Returns the number of the last durable batch (one write) of this node's log. Returns 0 until the log is open. */
+  /** Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. */
   #lastBatch: () => number = () => 0;
   /** Pending callbacks of `whenDurable`. Each `run` is called when `#durable` reaches its `noted`. */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
@@ -79,8 +82,8 @@ export class BootMemory {
   readonly #failed: (error: Error) => void;
 
   /**
-   * Creates an empty file `admitted`, durably, unless it exists. Do not call this for a member of an existing cluster:
-   * there a missing file means that the folder has lost data.
+   * Durably creates an empty file `admitted`, unless it exists. Never call this for a node that is already in a cluster:
+   * an empty file would hide that its folder has lost data.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
@@ -156,8 +159,8 @@ export class BootMemory {
   }
 
   /**
-   * Records that a peer has reached `term`. Returns true if that is already on disk, or if the peer has no record.
-   * Otherwise returns false: use `whenDurable` to wait for the write.
+   * Records that a peer has reached `term`. Returns false if the term is not on disk yet: use `whenDurable` to wait for
+   * the write. For an unknown peer, does nothing and returns true.
    */
   noteTerm(nodeId: NodeId, term: number): boolean {
     const known = this.#nodes.get(nodeId);

@@ -1,6 +1,7 @@
 /**
- * The messages in which members ask and tell each other about boots. A boot is one start of a node's process, with a
- * number and a random id. Each message is a frame with `method.boots`:
+ * The messages that members exchange to detect a copied or rolled-back data folder. Each folder lists its boots: the
+ * starts of the node's process, each with a number and a random id. A message is a frame with `method.boots` and this
+ * body:
  *
  *     message      = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused
  *     askFolder    = kind u8 (1), count u8, boot*             does your list hold these boots? Without boots: are you alive?

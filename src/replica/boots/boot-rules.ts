@@ -1,16 +1,13 @@
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 
-/**
- * The boots of another node that a member remembers. A boot is one start of the node's process, with a number and a
- * random id.
- */
+/** One member's records of a peer. The peer's process is checked against them to detect a rolled-back data folder. */
 export interface Remembered {
   /**
-   * The last start of the node that the member has accepted. Earlier ones need not be kept: a data folder that lists this
-   * start also lists those before it.
+   * The peer's latest boot that passed this member's checks. Earlier boots need not be kept: a data folder that lists this
+   * boot lists them, too.
    */
   readonly admitted: Boot | undefined;
-  /** The last start of the node (boot) that a leader has written into the replicated state. */
+  /** The peer's latest boot as recorded in the replicated state. */
   readonly replicated: Boot | undefined;
   /** The highest term in which the node voted, campaigned, led or accepted entries, as far as this member knows. */
   readonly term: number;
@@ -21,10 +18,7 @@ export interface Remembered {
 export type BootProblem =
   /** A member remembers this start of the node, but the data folder of the checked process has no record of it. */
   | { readonly kind: "boot"; readonly boot: Boot }
-  /**
-   * The data folder of the process had a lower term or a shorter log at its start (`found`) than a member remembers of
-   * the node (`remembered`).
-   */
+  /** The peer started with a lower term or log index (`found`) than it is known to have reached before (`remembered`). */
   | { readonly kind: "term"; readonly remembered: number; readonly found: number }
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
@@ -46,10 +40,7 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
   return undefined;
 }
 
-/**
- * Returns the remembered starts of a peer, other than its current one. The peer must confirm that its data folder lists
- * them.
- */
+/** Returns the earlier boots that a peer must find in its data folder to prove that the folder was not rolled back. */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
   for (const boot of [admitted, replicated])
@@ -58,10 +49,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/**
- * Whether `other` could be in the list of starts of a node whose latest start is `own`: it has a lower number, or is `own`
- * itself.
- */
+/** Whether a data folder whose latest boot is `own` could list the boot `other`: `other` must be older, or equal `own`. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

@@ -36,8 +36,8 @@ export interface MemberBootsOptions {
 }
 
 /**
- * The maximum size of the sets that track refusals sent and received. Without it, processes with invented node ids could
- * fill the memory or flood the log.
+ * The most entries in `#waitNotices`, `#toldProcesses` and `#refusalNotices`. Without a limit, processes with invented
+ * node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** A refused process has this many milliseconds to read the reason before its connections are closed. */
@@ -64,16 +64,18 @@ export class MemberBoots {
   /** Members that refuse this process, with their reasons. */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
-  /** The boot ids of the refused peer processes that have already been sent the reason. */
+  /** The peer processes, by boot id, that this node has refused and has already notified of the reason. */
   readonly #toldProcesses = new Set<string>();
-  /** Nodes that have told this process that they refuse it. */
+  /** Peers whose `refused` message is already logged. Used to warn only once per peer. */
   readonly #refusalNotices = new Set<NodeId>();
   /** Rate-limited loggers for warnings and for information, so that forged handshakes cannot flood the log. */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /** The last term in which this leader replicated the members' latest starts (`#propose`). A new term repeats that. */
+  /**
+   * The last term in which this node, as the leader, ran `#propose` to record the members' boots in the replicated state.
+   */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -101,8 +103,8 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Returns the reason if a peer's process that connects to this node has been refused. Otherwise returns undefined, and
-   * the caller must report the connection with `met`.
+   * Returns the refusal to send to a connecting peer process that has failed the data folder checks. If the result is
+   * undefined, the caller must report the connection with `met`.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -128,14 +130,10 @@ export class MemberBoots {
     else this.#admission.heard(from, bootId, message);
   }
 
-  /**
-   * Called when a member that this node has dialled accepts this process. Returns whether this node may use the
-   * connection.
-   */
+  /** Called when a peer has accepted this node's outgoing connection. Returns false if the caller must close it. */
   answered(nodeId: NodeId, start: ProcessStart | undefined): boolean {
     this.#refusedBy.delete(nodeId);
-    // `start` is missing when the other server has not heard yet that its cluster was formed. This node will dial it
-    // again.
+    // A peer sends no `start` while it is still forming the cluster. Drop the connection; it will be dialled again.
     if (start === undefined) return false;
     const refusal = this.refusalOf(nodeId, start.boot.id);
     if (refusal === undefined) this.met(nodeId, start);
@@ -169,8 +167,8 @@ export class MemberBoots {
 
   /**
    * Returns true if a received message may go to Raft now. A message from a process that is not admitted is dropped. A
-   * granted vote or an acknowledgement of entries is delayed until the sender's term is recorded on disk, and then passed
-   * to `later`. That record exposes the sender if it restarts from an older data folder.
+   * granted vote or an acknowledgement of entries is delayed until the sender's term is saved to disk, and then passed to
+   * `later`. The saved term lets this node detect a later rollback of the sender's data folder.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -192,8 +190,8 @@ export class MemberBoots {
 
   /**
    * Returns true if a message may be sent now. A granted vote or an acknowledgement of entries is delayed until the
-   * receiver's term is recorded on disk, and then passed to `later`. That record exposes the receiver if it restarts from
-   * an older data folder.
+   * receiver's term is saved to disk, and then passed to `later`. The saved term lets this node detect a later rollback of
+   * the receiver's data folder.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -205,8 +203,8 @@ export class MemberBoots {
   // ---- time ----
 
   /**
-   * Called after each run of the driver. Records how far the followers have acknowledged the log. If the replicated list
-   * of node starts has changed, checks the peers against it.
+   * Called after each run of the driver. On a leader, records how far each follower has acknowledged the log. If the boots
+   * in the replicated state have changed, checks the peers again for rolled-back data folders.
    */
   turn(): void {
     const { raft, machine } = this.#options;
@@ -226,7 +224,7 @@ export class MemberBoots {
    */
   tick(): void {
     this.#admission.tick();
-    // A leader replicates the members' latest starts once per term, and again when an update is pending.
+    // A leader writes the members' latest boots to the replicated state in each new term, and after admitting a process.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -306,8 +304,8 @@ export class MemberBoots {
   }
 
   /**
-   * Sends a refused peer process the reason over an open connection, and then disconnects it. The peer would also get the
-   * reason by dialling this node, but its folder may hold outdated addresses.
+   * Sends a peer's process the reason why this node refuses it, and then disconnects it. The peer may have no other way to
+   * learn the reason: with outdated addresses in its folder, it cannot dial this node.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;
@@ -319,7 +317,7 @@ export class MemberBoots {
     );
   }
 
-  /** Logs a peer's message that it refuses this process. Takes no other action, because the message could be forged. */
+  /** Logs that the peer `by` refuses this process. Takes no action, because the peer's message could be forged. */
   #noteRefusalNotice(by: NodeId, text: string): void {
     const { log, nameOf } = this.#options;
     if (

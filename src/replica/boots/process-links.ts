@@ -7,8 +7,8 @@ import { type BootMessage, encodeBootMessage } from "./boot-messages.ts";
 /** The connections that other nodes have dialled to this node. */
 export interface AcceptedPeers {
   /**
-   * Sends a message to one process of another node, on a connection that the process has dialled. `bootId` is the id of
-   * this start of the node. Returns false when that is not possible.
+   * Sends a message on the incoming connection from the peer process that `nodeId` and `bootId` identify. Returns false if
+   * there is no such connection, or its queue is full.
    */
   readonly tellAcceptedPeer: (
     nodeId: NodeId,

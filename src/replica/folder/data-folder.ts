@@ -43,7 +43,7 @@ import { newId } from "./ids.ts";
  *
  * When one of the last two files exists, no server may use the folder.
  *
- * Opening refuses a folder that belongs to another node, or whose parts contradict each other. Then it changes nothing.
+ * Opening fails, without changing anything, if the folder belongs to another node or its parts contradict each other.
  */
 export class DataFolder {
   readonly identity: Identity;
@@ -76,8 +76,8 @@ export class DataFolder {
   }
 
   /**
-   * Opens and verifies the Raft log. Later calls return the same log. `applied` is the last entry that the store holds
-   * durably. Old entries up to it are dropped before the first write, to make room on a full disk.
+   * Opens and verifies the Raft log. Later calls return the same log. `applied` is the last entry whose changes the store
+   * has synced to disk. Entries up to `applied` may be dropped before the first write, to make room on a full disk.
    */
   openLog(owner: LogOwner, applied: Applied = { index: 0, term: 0 }): Persister {
     const { segmentBytes, logTailEntries, logTailBytes } = this.#config.limits;
@@ -105,9 +105,8 @@ export class DataFolder {
    * The first entry holds the members. The second sets the highest feature level that all founding servers support, so
    * that clients never see the new cluster at a lower one.
    *
-   * The log begins with these entries, unless the cluster begins with the state of a backup. That state counts as
-   * entry 1, and the log begins with entry 2. Then the log alone does not give the whole state, so a server that joins
-   * must first fetch the state.
+   * Normally these entries start at index 1. In a cluster restored from a backup, the backup counts as entry 1 and they
+   * start at index 2. Because entry 1 is in no log, a server that joins must first fetch a snapshot.
    */
   bootstrap(identity: Identity, done: (error?: Error) => void): void {
     const start = identity.origin === undefined ? undefined : restoredEntry;
@@ -143,8 +142,8 @@ export class DataFolder {
   }
 
   /**
-   * An error when the data folder is no longer at its path, because a person has removed, moved or replaced it. Then
-   * this process must not create or rename files there. Undefined while the folder is in its place.
+   * An error if the data folder was removed, moved or replaced while this server ran, otherwise undefined. After such an
+   * error, this process must not create or rename files under the folder's path.
    */
   get whyGone(): KvraftError | undefined {
     const { dataDir } = this.#config;
@@ -237,7 +236,7 @@ export function followStore(log: Persister, { logStart, applied }: LevelDB): voi
   if (isLatest && log.term(logStart.index) !== logStart.term) log.restartSync(logStart);
 }
 
-/** Returns why no server may use the folder. Returns undefined when a server may. */
+/** Returns the reason if `DataFolder.condemn` has marked this folder as unusable, otherwise undefined. */
 export function condemnationOf(disk: Disk, dataDir: string): { what: Condemned; why: string } | undefined {
   for (const [what, name] of [
     ["state", condemnedName],
@@ -250,9 +249,8 @@ export function condemnationOf(disk: Disk, dataDir: string): { what: Condemned; 
 }
 
 /**
- * Creates the files `boots` (all starts of this node) and `admitted` (what it remembers of other nodes), if they are
- * missing. Must not be called for a member of an existing cluster: there a missing file means that the folder has lost
- * data, and an empty file would hide the loss.
+ * Creates the files `boots` (all starts of this node) and `admitted` (its records of its peers), if they are missing.
+ * Never call this for a node that is already in a cluster: empty files would hide that its folder has lost data.
  */
 export function createBoots(disk: Disk, dataDir: string): void {
   BootList.create(disk, dataDir);
@@ -287,8 +285,8 @@ function logFolder(dataDir: string): string {
 }
 
 /**
- * Removes files that an interrupted process has left. This comes before the first write, because a full disk may have
- * no other free space.
+ * Removes files that an interrupted process has left behind. Call before the first write: on a full disk, that write needs
+ * the space they occupy.
  */
 function removeLeftovers(
   env: Env,
@@ -301,8 +299,8 @@ function removeLeftovers(
 }
 
 /**
- * Gives a node id to a folder that was made from a backup. Called when a server starts on it for the first time. The
- * folder has no id before, so that copies of it become different nodes.
+ * Assigns a node id when a server first starts on a folder restored from a backup. The restore itself assigns none, so
+ * that copies of the restored folder become different nodes.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
   const identity = aloneIdentity(place, newId(env) as NodeId, origin);
@@ -310,7 +308,10 @@ function startPrepared(env: Env, config: ServerConfig, { place, origin }: Folder
   return identity;
 }
 
-/** Checks a folder that was made from a backup. Called at each start until the node is in a formed cluster. */
+/**
+ * Throws unless a folder restored from a backup is complete, and was restored for the configured list of servers. Called
+ * at each start until the cluster is formed.
+ */
 function checkPrepared(
   disk: Disk,
   { dataDir, servers }: ServerConfig,
@@ -340,7 +341,9 @@ function checkPrepared(
   );
 }
 
-/** Throws when the log is missing. Otherwise the node would create an empty log, forget its votes, and vote again. */
+/**
+ * Throws if the Raft log is missing. With a new, empty log the node would forget its vote, and could vote twice in a term.
+ */
 function checkHasLog(disk: Disk, dataDir: string): void {
   if (!disk.list(logFolder(dataDir)).some((name) => name.endsWith(".log")))
     throw corruptLog(dataDir, "there is no log, and this node is a member of a formed cluster");

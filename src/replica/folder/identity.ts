@@ -1,11 +1,12 @@
 /**
- * The node that a data folder belongs to: the file `identity`. It is always replaced as a whole.
+ * The file `identity`, which says to which node and cluster a data folder belongs. It is always replaced as a whole, and
+ * has this format:
  *
  *     identity = "KVID", version u8 (5), state u8, place varint, node id, cluster id, members, origin, crc u32
  *     state    = alone 1 | forming 2 | formed 3 | joined 4 | restoring 5 | prepared 6
  *     origin   = 0 u8 | 1 u8, checksum text, servers text, level u16
  *
- * `place` is the position of the server in the list of servers of its configuration, from 0.
+ * `place` is this server's zero-based index in the configured list of servers.
  *
  * In the state `alone` the cluster id is zeros, and there are no members. In the states `restoring` and `prepared` the
  * node id is zeros, too.
@@ -49,7 +50,7 @@ export type FolderState = FormationState | "restoring" | "prepared";
 export interface Origin {
   /** The checksum of the backup: 64 hexadecimal digits. */
   readonly checksum: string;
-  /** The addresses of the servers for which the folder was prepared. */
+  /** The addresses of the new cluster's servers, as configured when the backup was restored. */
   readonly servers: string;
   /** The feature level of the backup. A server that does not support it must not start on the folder. */
   readonly level: number;
@@ -57,7 +58,7 @@ export interface Origin {
 
 export interface Identity<State extends FolderState = FormationState> {
   readonly state: State;
-  /** The position of the server in the list of servers in its settings, from 0. */
+  /** This server's zero-based index in the configured list of servers. */
   readonly place: number;
   readonly nodeId: NodeId;
   readonly clusterId: string;

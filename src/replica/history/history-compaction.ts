@@ -23,8 +23,8 @@ export interface HistoryCompactionOptions {
 }
 
 /**
- * The leader checks for revisions to compact every 5 s: this many times per `History.leastMs`, which is a minute. Each
- * check reads some rows of the store.
+ * How often the leader checks for revisions to compact, per `History.leastMs` (one minute): every 5 s. Each check reads
+ * some rows of the store.
  */
 const looksPerLeast = 12;
 /** Readers of old revisions can postpone their compaction by at most this many minutes (units of `History.leastMs`). */
@@ -46,8 +46,8 @@ export class HistoryCompaction {
   readonly inUse: RevisionsInUse;
   readonly #options: HistoryCompactionOptions;
   /**
-   * The oldest revision that is in use on each follower, from its last heartbeat reply in the term `#heardTerm`, and the
-   * time at which this reply arrived.
+   * For each follower, the oldest revision that its clients are reading, and when it last reported that revision. Holds
+   * only reports from the term `#heardTerm`.
    */
   readonly #followers = new Map<NodeId, { readonly revision: number; readonly atMs: number }>();
   #heardTerm = 0;
@@ -87,7 +87,7 @@ export class HistoryCompaction {
     else this.#followers.set(from, { revision, atMs: clock.monotonicMs() });
   }
 
-  /** Proposes a compaction when that is due, and frees space after one. Called several times a second. */
+  /** Called several times a second. The leader proposes to compact old revisions when due; every node frees their space. */
   check(): void {
     const { clock, history, machine, raft, driver, time } = this.#options;
     if (machine.level < historyLevel) return;

@@ -4,8 +4,8 @@ import type { Clock } from "../../env/clock.ts";
 const parts = 8;
 
 /**
- * Remembers the oldest revision that clients have read on this node lately. A client reads a long range page by page, and
- * all pages have the revision of the first one. So the leader should not compact this revision yet.
+ * Tracks the oldest revision that clients have recently read on this node, so that the leader postpones compacting it. A
+ * client that reads a long range page by page needs the same revision for every page.
  */
 export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;

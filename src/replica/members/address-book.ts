@@ -5,7 +5,7 @@ import { peerAddressIn } from "./profile.ts";
 
 /** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
-  /** The member's peer address in the list of members when this note was made. The note is ignored once that changes. */
+  /** The outdated address that this note overrides. The note is ignored once the list of members has a different one. */
   readonly listed: string;
   readonly address: string;
   /**
@@ -22,9 +22,9 @@ interface Note {
 const retryAfterMs = 5_000;
 
 /**
- * The peer addresses of members that have moved, until the list of members has the new addresses. This node learns a
- * new address when the member dials this node, or answers there. The book only decides where a member is dialled. Each
- * dial checks the id of the node before anything else is sent.
+ * Holds the new addresses of members that have moved, until the list of members is updated. This node learns an address
+ * when the member announces it in a handshake, or answers a dial to it. A wrong address is harmless, because each new
+ * connection first verifies the node id.
  */
 export class AddressBook {
   readonly #clock: Clock;

@@ -1,11 +1,11 @@
 import type { Progress } from "../../raft/progress.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 
-/** A learner may become a voter when it lacks at most this many entries of the log, which it gets within a moment. */
+/** A learner may become a voter when it is at most this many log entries behind. It can catch up on that many quickly. */
 const learnerLagEntriesMax = 5_000;
 /**
- * A learner may become a voter when the entries that it lacks take at most this many bytes. Even a follower that keeps
- * up may lack `windowBytesMax` bytes, which are on the way to it. Twice as much is allowed.
+ * A learner may become a voter when its log is at most this many bytes behind. The limit is twice `windowBytesMax`,
+ * because even a healthy follower can have `windowBytesMax` bytes in flight.
  */
 const learnerLagBytesMax = 2 * windowBytesMax;
 
@@ -26,8 +26,8 @@ export interface SentState {
 }
 
 /**
- * Returns why a learner must not become a voter yet. The text is for people. Returns undefined when the learner has
- * caught up. If a voter lacks the state or much of the log, commits may have to wait until it has got them.
+ * Returns a message for the operator that says why a learner must not become a voter yet, or undefined if it has caught
+ * up. Promoting it too early could stall commits while it catches up.
  */
 export function whyNotCaughtUp({ progress, lag, lagBytes, sent }: LearnerProgress): string | undefined {
   if (progress?.isHeard !== true) return "the leader has not heard from it recently";

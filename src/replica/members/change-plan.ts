@@ -1,6 +1,6 @@
 /**
- * Decides whether a requested change of the members is possible now. Each part of the request must be possible, or done
- * already. Otherwise the whole request is refused with the reason. So a request is never done in part.
+ * The result of `planChange`: a requested membership change is already done, can be made now, or is refused. If any part
+ * of a request is impossible, the whole request is refused.
  */
 import type { ChangeMembers, NamedMember } from "../../rpc/member-messages.ts";
 import { type Members, wasRemoved } from "./members.ts";

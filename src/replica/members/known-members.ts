@@ -23,8 +23,8 @@ export class KnownMembers {
   /** The members in the last configuration entry that was applied. This configuration is committed. */
   #applied: Members = noMembers;
   /**
-   * The leader from which this node fetches a snapshot, if it is not a known member yet. It must be dialled anyway,
-   * because the list of members that names it arrives with the snapshot.
+   * The leader that is sending this node a snapshot, if that leader is missing from this node's outdated list of members.
+   * This node must dial it anyway, because the current list arrives only with the snapshot.
    */
   #source: PeerAddress | undefined;
 
@@ -63,16 +63,13 @@ export class KnownMembers {
     return wasRemoved(this.#applied, nodeId);
   }
 
-  /** Returns the address of a member for clients (`host:port`), or an empty text when the node is no member. */
+  /** Returns the `host:port` at which clients reach a member, or "" if the node is not a member. */
   addressOf(nodeId: NodeId | undefined): string {
     const member = this.inForce.list.find((each) => each.nodeId === nodeId);
     return member === undefined ? "" : this.#options.addresses().clientAddressOf(member);
   }
 
-  /**
-   * Called when a configuration entry was applied or a fetched state was installed. Returns the nodes that were removed
-   * by it.
-   */
+  /** Called after a configuration entry was applied or a snapshot was installed. Returns the newly removed nodes. */
   configurationApplied(): NodeId[] {
     const before = this.#applied;
     this.#applied = this.stored;

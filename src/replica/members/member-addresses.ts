@@ -18,20 +18,20 @@ export interface MemberAddressesOptions {
   readonly listed: readonly ListedServer[];
   /** Returns the members in the configuration that Raft uses now. */
   readonly members: () => readonly Member[];
-  /** Whether the node has answered at the address that this node dials. */
+  /** Whether this node has an outgoing connection to the peer, and the handshake has confirmed the peer's node id. */
   readonly isMet: (nodeId: NodeId) => boolean;
-  /** Returns the `host:port` for other members that a node has announced to this node, or undefined. */
+  /** Returns the peer address (`host:port`) that a node announced when it dialled this node, or undefined. */
   readonly announcedAddress: (nodeId: NodeId) => string | undefined;
-  /** Returns the `host:port` for clients that a node has announced to this node, or undefined. */
+  /** Returns the client address (`host:port`) that a node announced when it dialled this node, or undefined. */
   readonly announcedClientAddress?: (nodeId: NodeId) => string | undefined;
   /** Called when the address to dial has changed for a member. */
   readonly changed: () => void;
 }
 
 /**
- * Knows at which address this node dials each member: at the address in the list of members, or at the address where
- * the member was found after it had moved. A node may have one address for other members and another one for clients.
- * The methods here use the address for other members, unless their name says `client`.
+ * Chooses the address at which this node dials each member: normally the one in the list of members, or a newly discovered
+ * one if the member has moved. A node may have separate addresses for peers and for clients. Methods deal with the peer
+ * address unless their name says `client`.
  *
  * A member is known by its id, because addresses may change hands: two members may swap them, or a new node may take
  * the address of a dead one.
@@ -64,8 +64,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Returns the address of a member for clients. A member that has moved announces its new address. That address is
-   * returned even before the list of members is updated.
+   * Returns the address at which clients reach a member. If the member has moved, returns its new address even before the
+   * list of members is updated.
    */
   clientAddressOf(member: Member): string {
     const { nodeId, address, announcedClientAddress } = this.#options;
@@ -76,10 +76,7 @@ export class MemberAddresses {
       : (announcedClientAddress?.(member.nodeId) ?? place);
   }
 
-  /**
-   * Returns the addresses where clients find the other servers: the other members, and the servers in this node's settings.
-   * No address is there twice.
-   */
+  /** The client addresses of all members and all configured servers, without duplicates and without this node's own. */
   get clientAddresses(): readonly Address[] {
     const { listed, members, nodeId, address } = this.#options;
     const others = members().filter((member) => member.nodeId !== nodeId);
@@ -89,10 +86,7 @@ export class MemberAddresses {
       .flatMap((name) => parseAddress(name) ?? []);
   }
 
-  /**
-   * Notes that the node was found at this address: it has announced the address when it dialled this node, or has
-   * answered there.
-   */
+  /** Records that a peer was found at `address`: it announced that address in a handshake, or answered a dial to it. */
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);
     if (member === undefined || address === undefined || address === this.#own) return;
@@ -102,8 +96,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Whether the node has announced another address than `address` to this node. Then it has moved. It may run, and even
-   * lead, although nothing listens at `address` any more.
+   * Whether the peer has announced an address other than `address`. If so, a failed dial to `address` does not mean that
+   * the peer has exited.
    */
   hasMoved(nodeId: NodeId, address: string): boolean {
     const announced = this.#options.announcedAddress(nodeId);

@@ -1,14 +1,13 @@
 /**
- * One member in the list of members: tagged fields, so that a later build can add some.
+ * The encoding of one member in the list of members. Fields are tagged, so that a later build can add new ones:
  *
  *     record = length varint, field*
  *     field  = tag u8, value bytes
  *     tag    = 1 node id, 8 bytes | 2 address | 3 peer address | 4 role u8 | 5 level u16 | 6 name
  *     role   = voter 0 | incoming 1 | outgoing 2 | learner 3
  *
- * Tags ascend. Node id and address are always there. Without a peer address the other members use `address`; without a
- * level it is 1; a removed member has no role. This build keeps fields with higher tags as they are, and writes them
- * again whenever it changes the list.
+ * Fields are sorted by tag. Node id and address are required. The peer address defaults to `address`, and the level to 1.
+ * A removed member has no role. Fields with unknown tags are preserved unchanged when the list is rewritten.
  *
  * Example, a voter: 1D 01 08 0011223344556677 02 0E "127.0.0.1:5001" 04 01 00.
  */

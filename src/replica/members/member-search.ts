@@ -8,10 +8,7 @@ import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
 export interface MemberSearchOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
-  /**
-   * Returns the addresses at which this node looks for members that it cannot find. Returns none when it has found all
-   * members.
-   */
+  /** Returns the addresses to probe for members that may have moved. Empty while all members are connected. */
   readonly places: () => readonly Address[];
   /** Called when a node of this cluster has answered at this address. */
   readonly met: (nodeId: NodeId, address: string) => void;

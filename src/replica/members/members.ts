@@ -1,6 +1,6 @@
 /**
- * The members of the cluster, as each configuration entry of the log holds them. The first entry of a new cluster's log
- * is such an entry.
+ * The encoding of the cluster's members in a configuration entry of the Raft log. A new cluster's log begins with such an
+ * entry. Current members come first, then removed ones:
  *
  *     members = version u8 (4), count varint, record*, removedCount varint, record*
  *
@@ -20,7 +20,7 @@ export interface Member extends MemberRecord {
   readonly role: MemberRole;
 }
 
-/** A node that was removed from the cluster. People name it by its last name or address. */
+/** A node that was removed from the cluster. Its last name and address are kept so that operators can still refer to it. */
 export type RemovedMember = Pick<MemberRecord, "nodeId" | "address" | "name" | "laterFields">;
 
 /** Raft's `Configuration` (the ids of voters and learners), plus each member's record and the recently removed nodes. */

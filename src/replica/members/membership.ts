@@ -31,8 +31,8 @@ export function withProfile(members: Members, nodeId: NodeId, profile: Profile):
 }
 
 /**
- * Returns the joint configuration for all these changes at once. When no voter changes, this is already the final
- * configuration.
+ * Returns the joint configuration that promotes and removes the given nodes in one step. If the set of voters stays the
+ * same, no joint phase is needed, and the final configuration is returned.
  */
 export function withVoters(members: Members, { promote, remove }: VoterChange): Members {
   const list = members.list.flatMap((member): Member[] => {

@@ -40,7 +40,7 @@ export function peerAddressIn({ address, peerAddress = address }: Profile): stri
   return peerAddress;
 }
 
-/** Returns only the fields of the profile, without the other fields of the object. */
+/** Copies the `Profile` fields out of a larger object, such as a `Member`. */
 export function profileIn({ address, peerAddress, level, name }: Profile): Profile {
   return {
     address,
@@ -54,7 +54,7 @@ export function isSameProfile(one: Profile, other: Profile): boolean {
   return JSON.stringify(profileIn(one)) === JSON.stringify(profileIn(other));
 }
 
-/** Returns the name of a node, if it has one, and its address, for people. */
+/** Formats a node for messages: "NAME at ADDRESS", or just the address if the node has no name. */
 export function titleOf({ name, address }: { address: string; name?: string | undefined }): string {
   return name === undefined ? address : `${name} at ${address}`;
 }

@@ -13,8 +13,9 @@ export interface DialResult {
 }
 
 /**
- * Detects that the process of a peer has ended, from the first dials after a connection to it was lost. An election can
- * then begin at once. A wrong answer would start an election for nothing, so the detector reports only what is certain:
+ * Detects that a peer's process has exited, so that an election can begin without waiting for a timeout. The evidence is
+ * the result of redialling the peer after a lost connection. A false alarm would start a needless election, so only
+ * certain exits are reported. The possible results, and what each means:
  *
  *     nothing listens at the address         the process has ended
  *     another node answers                   the process has ended
@@ -46,8 +47,8 @@ export class ExitDetector {
   }
 
   /**
-   * Called when the peer has dialled this node, which proves that its process runs. An older dial to the peer may still
-   * fail after this. Then `hasExited` returns false, because that failure proves nothing.
+   * Called when the peer has dialled this node, which proves that its process runs. Cancels the detection, so that the
+   * late failure of an earlier dial is not mistaken for an exit.
    */
   cameBack(): void {
     this.#untilMs = undefined;
@@ -73,7 +74,7 @@ export class ExitDetector {
 }
 
 /**
- * `hasExited` returns true only during this many milliseconds after a connection was lost. A reachable machine answers
- * much earlier, and later an election has begun anyway.
+ * How long after a lost connection `hasExited` may report the peer's exit, in ms. A reachable machine responds much
+ * sooner. A later report would be useless, because the election timeout has passed by then.
  */
 const detectMsMax = 1000;

@@ -17,14 +17,11 @@ export interface PeerOptions {
   readonly clusterId: string;
   readonly nodeId: NodeId;
   /**
-   * `host:port` where other members find this node. The hello, the first message on a connection, carries it, so that a
-   * member that does not know this node can dial it.
+   * `host:port` where peers reach this node. Sent in each handshake, so that even a peer that does not know this node yet
+   * can dial back.
    */
   readonly address?: string;
-  /**
-   * `host:port` where clients find this node. The hello, the first message on a connection, contains it when it is not
-   * the same as `address`.
-   */
+  /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
    * The number and id of this process start, and the term and last log index that it found on disk. Sent in each
@@ -46,13 +43,13 @@ export interface PeerOptions {
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
-   * Whether this process of the peer has passed the checks in admission.ts. Only then is it sent Raft messages. The
-   * default is yes.
+   * Whether the peer's process has passed the data folder checks in admission.ts. Raft messages are sent only to processes
+   * that have. Defaults to true.
    */
   readonly isAdmitted?: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when the peer refuses this process, because the data folder is a copy or an older state. `isFinal`: the peer
-   * is a leader that has committed an entry in its term, so its refusal alone can stop this node.
+   * Called when the peer refuses this node because this node's data folder is a copy or was rolled back. `isFinal`: the
+   * peer is a leader that has committed an entry in its term, so its refusal alone can stop this node.
    */
   readonly refusedBy?: (nodeId: NodeId, isFinal: boolean, text: string) => void;
   /**
@@ -99,7 +96,7 @@ export class Peer {
   /** The last log line about this peer. The same line is not written twice in a row. */
   #told = "";
 
-  /** `name` is what people call the node, if it has a name. */
+  /** `name` is the peer's configured name, for log lines. */
   constructor(options: PeerOptions, nodeId: NodeId, address: string, name?: string) {
     this.address = address;
     const parsed = parseAddress(address);
@@ -131,9 +128,8 @@ export class Peer {
   }
 
   /**
-   * Sends a message at once to the peer's process with this boot id. Unlike `send`, it does not require that the process
-   * has passed the checks in admission.ts. Returns false if the control connection does not lead to it, or the queue is
-   * full.
+   * Sends a message at once to the peer process that `bootId` identifies, even if it has not passed the checks in
+   * admission.ts. Returns false if that process is not connected, or the send queue is full.
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;
@@ -232,8 +228,8 @@ export class Peer {
     // Ignore the loss of a connection that was not in use, for example because the wrong node answered.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // Start detecting whether the peer's process has exited; one of its two connections is enough for that. Not after a
-    // timeout (`wasSilent`): a network partition could then be mistaken for an exit.
+    // Start detecting whether the peer's process has exited; watching the control connection is enough. Skip the detection
+    // if the connection timed out (`wasSilent`), so that a network partition is not mistaken for an exit.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }
@@ -242,7 +238,8 @@ export class Peer {
     const isGone = purpose === "control" && this.#exitDetector.hasExited(failure);
     const { reply } = failure;
     this.#tell(failure.text);
-    // If the expected node has answered, even with a refusal, it is at this address. Then `missed` is not called.
+    // Report that the peer is not at this address, unless the peer itself has answered: even a refusal proves that it is
+    // there.
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);

@@ -3,7 +3,7 @@ import type { Message, NodeId } from "../../raft/types.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { notConnected, Peer, type PeerOptions } from "./peer.ts";
 
-/** The options for all peers, and the first list of peers. `update` changes that list. */
+/** The options shared by all peers, and the initial list of peers. `Peers.update` replaces that list. */
 export interface PeersOptions extends PeerOptions {
   readonly peers: readonly PeerAddress[];
 }
@@ -17,9 +17,8 @@ export interface PeerAddress {
 }
 
 /**
- * The connections that this node dials to its peers. There are two for each peer, so that large messages do not delay a
- * heartbeat. Each side dials its own pair and sends its Raft messages on it. The Raft messages of the other side arrive
- * on the pair that the other side has dialled.
+ * This node's outgoing connections to its peers: two per peer, so that large messages do not delay heartbeats. This node
+ * sends its Raft messages on them. Each peer dials its own pair of connections for the opposite direction.
  */
 export class Peers {
   readonly #options: PeersOptions;
@@ -60,7 +59,7 @@ export class Peers {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
   }
 
-  /** Whether the node has answered at the address that this node dials. */
+  /** Whether this node has an outgoing connection to the peer, and the handshake has confirmed the peer's node id. */
   isMet(nodeId: NodeId): boolean {
     return this.#peers.get(nodeId)?.isMet === true;
   }
@@ -84,16 +83,16 @@ export class Peers {
   }
 
   /**
-   * Called when the node has dialled this one, which proves that its process runs. If an older dial to the node fails
-   * after this, the failure does not prove that the process has ended.
+   * Called when a peer has dialled this node, which proves that its process runs. Prevents the late failure of an earlier
+   * dial from being mistaken for the peer's exit.
    */
   cameBack(nodeId: NodeId): void {
     this.#peers.get(nodeId)?.cameBack();
   }
 
   /**
-   * Sends a request on the bulk connection. Resolves with the body of the reply, or with the reason for the failure.
-   * While the node has not answered there, the call fails at once, and nothing is sent. See ClientEnd.call.
+   * Sends a request to a peer on the connection for large messages (`bulk`). Resolves with the reply's body, or with the
+   * reason for the failure. Unlike `ClientEnd.call`, fails at once if the peer is not connected.
    */
   call(
     nodeId: NodeId,

@@ -94,8 +94,8 @@ export function encodeMessage(body: ByteWriter, message: Message): void {
 }
 
 /**
- * Decodes a message. `number` is the method of its frame. The data of the entries may be a part of the reader's bytes,
- * not a copy. Throws a DecodeError when the body is wrong, or when the method is no Raft message.
+ * Decodes a Raft message. `number` is the method number from its frame. Decoded entries may share memory with `reader`.
+ * Throws a DecodeError if the body is malformed, or the method is not a Raft message.
  */
 export function decodeMessage(number: number, reader: ByteReader, from: NodeId, to: NodeId): Message {
   const message = decodeBody(number, reader, { from, to, term: readTerm(reader) });
@@ -191,8 +191,8 @@ function readEntries(reader: ByteReader, prev: EntryId, envelope: Envelope): Ent
     bytes += data.length;
     entries.push({ kind, term, index, data });
   }
-  // Each `data` is a view that keeps the whole receive buffer alive. Copy the entries if they fill less than a quarter of
-  // it.
+  // Each `data` is a view that keeps the whole receive buffer alive. If the entries fill less than a quarter of the
+  // buffer, copy them so that it can be freed.
   if (4 * bytes >= reader.source.length) return entries;
   return entries.map((entry) => ({ ...entry, data: copyBytes(entry.data) }));
 }
