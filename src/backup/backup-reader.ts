@@ -16,7 +16,7 @@ export interface CheckedBackup extends Backup {
 /** The number of bytes that `check` reads between two reports of its progress. */
 const stepBytes = 1024 * 1024;
 
-/** Reads a backup file. The file must not change meanwhile. */
+/** Reads a backup file. The file must not change while the reader is open. */
 export class BackupReader {
   readonly backup: Backup;
   readonly #file: SqliteBackupReader;
@@ -61,12 +61,12 @@ export class BackupReader {
   }
 
   /**
-   * Yields all rows in the key order of a store. Throws CORRUPTION for a row that has an invalid field or is out of
-   * order.
+   * Yields the backup's user rows and internal rows, sorted as a store sorts them. Throws CORRUPTION for a row that has
+   * an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // All user rows belong at one point among the internal rows, by key prefix. They are yielded only once, because the
-    // first `yield* users` exhausts the generator.
+    // In a store, all user keys start with `userByte`, so they go before the first internal row with a higher prefix.
+    // Repeating `yield* users` is harmless: the first one exhausts the generator.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

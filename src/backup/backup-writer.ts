@@ -43,8 +43,9 @@ export class BackupWriter {
   }
 
   /**
-   * Completes the file and returns the backup's metadata. Part of it comes from the state machine's meta record, one of the
-   * added rows. Throws CORRUPTION if that record is damaged, or is missing although user keys were added.
+   * Completes the file and returns the backup's metadata. The level, revision and clock come from the state machine's
+   * meta record, a row that was passed to `add`. Throws CORRUPTION if that record is damaged, or is missing although
+   * user keys were added.
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();

@@ -2,8 +2,8 @@ import type { BackupFields } from "../env/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /**
- * Format numbers of a backup file. Format 3 adds leases and TTLs. Format 2 is still written without them, for older
- * builds.
+ * Format numbers of a backup file. Format 3 adds leases and TTLs. A backup that has neither is written in format 2, so
+ * that older releases can read it.
  */
 const plainFormat = 2;
 const lifetimesFormat = 3;
@@ -11,7 +11,7 @@ const lifetimesFormat = 3;
 /** The metadata that a backup file stores about itself (FORMAT.md). */
 export interface Backup {
   readonly clusterId: string;
-  /** The index and the term of the last log entry in the state. */
+  /** The index and term of the last Raft log entry whose changes the backup includes. */
   readonly index: number;
   readonly term: number;
   /** The cluster's feature level, which says which commands and formats it may use (kv/DESIGN.md). */
@@ -38,7 +38,8 @@ const textNames = ["clusterId", "createdAt", "version"] as const;
 const numberNames = ["index", "term", "level", "revision", "clockMs", "keys", "bytes"] as const;
 
 /**
- * Returns the metadata as the name-value pairs of a backup file, without `checksum`. They are sorted by name for hashing.
+ * Returns a backup's metadata as name-value pairs, sorted by name as the checksum requires. The `checksum` field itself
+ * is not included.
  */
 export function fieldsOf(backup: Backup): BackupFields {
   const fields = new Map<string, string | number>([["format", plainFormat]]);

@@ -1,5 +1,5 @@
 /**
- * Computes the checksum of a backup's content, which is the SHA-256 of
+ * Computes a backup's checksum: the SHA-256 of its rows and metadata fields, encoded as follows.
  *
  *     content = row*, in the order of the keys, field*, in the order of the names
  *     row     = keyLength u32, key, valueLength u32, value, created u64, modified u64, count u64      little endian
@@ -19,7 +19,7 @@ import type { SavedRow } from "./state-row.ts";
 
 /** Size of the buffer that batches small rows for hashing. One hash call per row would cost more than the hashing itself. */
 const bufferBytes = 64 * 1024;
-/** The bytes that a row takes besides its key and its value. */
+/** Bytes that are hashed for each row besides its key and value: two 4-byte lengths and three 8-byte numbers. */
 const overheadBytes = 32;
 
 export class ContentChecksum {

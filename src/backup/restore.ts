@@ -88,7 +88,7 @@ function takeLock({ disk }: RestoreEnv, folder: string): DiskLock {
   throw new KvraftError("LOCKED", `Cannot restore into "${folder}": another process uses the folder`);
 }
 
-/** Throws EXISTS when another process has used the folder since `checkRestorable`. */
+/** Throws EXISTS if another process has put data into the folder since `checkRestorable` accepted it. */
 function checkUnused(env: RestoreEnv, folder: string): void {
   const isNew = readIdentity(env.disk, folder) === undefined && env.disk.list(`${folder}/store`).length === 0;
   if (isNew || isInterrupted(env, folder)) return;

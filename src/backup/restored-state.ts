@@ -15,8 +15,8 @@ import type { SavedRow, StateRow } from "./state-row.ts";
 const chunkBytesMax = 1024 * 1024;
 
 /**
- * A restored cluster starts at the backup's revision plus this number. This avoids reusing the revisions that the old
- * cluster assigned after the backup, unless it made even more writes than this.
+ * A restored cluster starts at the backup's revision plus this number. The old cluster may have kept writing after the
+ * backup. The jump avoids reusing the revisions of up to this many such writes.
  */
 const revisionsAhead = 2 ** 32;
 /**
@@ -55,7 +55,8 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  // The meta record must be yielded exactly once, in key order. `splice` below empties this list when that happens.
+  // The meta record must be yielded exactly once, at its place in key order. `splice` below empties this list, so the
+  // record cannot be yielded again.
   const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
   for (const row of saved) {
     if (!("storeKey" in row)) {
@@ -69,7 +70,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** A restore advances the lease clock. Shifts a lease's deadline by the same amount, to preserve its remaining time. */
+/** Moves a lease's deadline forward as far as the restore moves the lease clock, so the lease keeps its remaining time. */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
@@ -81,7 +82,7 @@ function restoredLease(value: Bytes): Bytes {
 }
 
 /**
- * Encodes the meta record of a restored cluster: its level, revision and clocks. Earlier revisions cannot be read.
+ * Encodes the meta record of a restored cluster: its level, revision and clocks. Its history starts at `revision`.
  *
  * A backup omits the client sessions, which detect retried writes. The new cluster must therefore refuse the old
  * sessions, or a retry could apply a write twice. It recognizes them by their start time on the lease clock: they started

@@ -28,8 +28,8 @@ export interface SaveOptions {
 }
 
 /**
- * Creates the file, then asks a server for the state (`open`), and writes the backup while the state arrives. If anything
- * fails, removes the file and throws the error.
+ * Creates a backup file at `path`, calls `open` to request a server's state, and streams that state into the file. If
+ * anything fails, removes the file and rethrows.
  */
 export async function saveSnapshot(
   path: string,

@@ -1,6 +1,6 @@
 /**
- * Reads the state of a stopped node: its store, and the log entries that the store does not have yet. Store and log
- * are opened as for a start of the node, but all writes stay in memory. So the data folder does not change.
+ * Reads the state of a stopped node: its store, plus the log entries not yet applied to the store. Both are opened as at
+ * a normal startup, except that all writes stay in memory, so the data folder does not change.
  */
 import type { Disk, DiskLock } from "../env/disk.ts";
 import type { Env } from "../env/env.ts";
@@ -23,7 +23,7 @@ export interface StoppedNodeOptions {
   readonly folder: string;
   /** Whether to also replay the log entries after the node's last known commit index. They may be uncommitted. */
   readonly withUncommitted: boolean;
-  /** Receives the lines that a start of the node would print about the log and the store. */
+  /** Receives the messages from opening the log and the store, which a server would print at startup. */
   readonly report: (line: string) => void;
 }
 
@@ -45,7 +45,7 @@ export class StoppedNode {
    * none.
    */
   readonly uncommitted: EntryRange | undefined;
-  /** Warnings that this data folder may have lost writes or hold a wrong state, so another node is a better source. */
+  /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
   readonly doubts: readonly string[];
   readonly #lock: DiskLock;
   readonly #log: Persister;
@@ -122,7 +122,7 @@ export class StoppedNode {
     }
   }
 
-  /** The index of the last log entry that the state contains. */
+  /** The index of the last applied log entry. `replay` advances it. */
   get index(): number {
     return this.#index;
   }
@@ -193,8 +193,8 @@ export class StoppedNode {
 }
 
 /**
- * Returns a warning for each sign that the folder has lost acknowledged writes or contains a wrong state. A server
- * would refuse to start on such a folder. A backup reads it all the same, because no other folder may be left.
+ * Returns a warning for each sign that the folder has lost acknowledged writes or contains a wrong state. A server would
+ * refuse to start on such a folder. A backup only warns, because this folder may be the last copy of the data.
  */
 function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
   const doubts: string[] = [];
@@ -212,8 +212,8 @@ function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
 }
 
 /**
- * Returns the number of a write batch that the Raft log is known to have reached, or 0 if none was recorded. A log that
- * ends before this batch has lost files.
+ * The Raft log is written in numbered batches. Returns the batch number that `BootMemory` recorded outside the log, or 0
+ * if unknown. A log that ends before this batch has lost files.
  */
 function logBatchOf(disk: Disk, folder: string): number {
   try {

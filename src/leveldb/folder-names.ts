@@ -7,8 +7,8 @@ export function manifestPath(folder: string): string {
 }
 
 /**
- * Returns the temporary path of a new MANIFEST. The file gets its final name when it is complete. A file that has this
- * path when the store is opened is left over from a crash.
+ * Returns the path where a new MANIFEST is written before it is renamed into place. A file found there when the store
+ * opens is left over from a crash.
  */
 export function manifestTemporaryPath(folder: string): string {
   return `${folder}/${manifestName}.new`;
@@ -26,7 +26,7 @@ export function runName(number: number): string {
   return `${String(number).padStart(6, "0")}.run`;
 }
 
-/** Whether `name` is a name for a file of a run, such as `000001.run`. The file itself may be incomplete. */
+/** Whether `name` looks like the name of a table file, such as `000001.run`. */
 export function isRunName(name: string): boolean {
   return /^\d{6,16}\.run$/.test(name);
 }

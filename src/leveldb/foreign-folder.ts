@@ -3,12 +3,15 @@ import type { Disk } from "../env/disk.ts";
 import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { manifestName } from "./folder-names.ts";
 
-/** File names of Google's LevelDB. One match identifies such a database, because a damaged one may lack the other files. */
+/**
+ * File names of Google's LevelDB. A single match is enough to refuse a folder, because a damaged database may have lost
+ * the rest of its files.
+ */
 const googleName = /^(CURRENT|MANIFEST-\d{6,}|\d{6,}\.(ldb|sst))$/;
 
 /**
- * Throws FORMAT if the folder contains a database of Google's LevelDB, or of a relative such as RocksDB. `action` is a
- * verb for the message.
+ * Throws FORMAT if the folder contains a database of Google's LevelDB, or of a relative such as RocksDB. `action` names
+ * the refused operation in the error message, for example "open".
  */
 export function refuseForeignFolder(disk: Disk, folder: string, action: string): void {
   const name = disk.list(folder).find((each) => googleName.test(each));
@@ -21,8 +24,8 @@ export function refuseForeignFolder(disk: Disk, folder: string, action: string):
 }
 
 /**
- * Throws IDENTITY if the folder is the data folder of a server, or a part of it. The state of a member may change only
- * through its Raft log. `action` is a verb for the message.
+ * Throws IDENTITY if `folder` is a server's data folder or directly inside one, because a server's state may change only
+ * through its Raft log. `action` names the refused operation in the error message, for example "repair".
  */
 export function refuseServerFolder(disk: Disk, folder: string, action: string): void {
   const isDataFolder = (path: string) =>

@@ -65,7 +65,7 @@ export class LevelDB {
   readonly #readers = new Set<{ close(): void }>();
   #memtable: Memtable;
   #sequence: number;
-  /** The oldest readable sequence number, as set by `raiseHistoryFloor` since the open. It may not be in MANIFEST yet. */
+  /** The highest floor that `raiseHistoryFloor` has set since the store was opened. The next flush saves it in MANIFEST. */
   #raisedFloor = 0;
   #stalls = 0;
   #pausedAtBytes = 0;
@@ -130,12 +130,12 @@ export class LevelDB {
     return this.#sequence;
   }
 
-  /** The last log entry whose writes are durable here. The owner of the store may drop its log up to this entry. */
+  /** The last log entry whose changes the store has synced to disk. The caller may discard its log up to this entry. */
   get applied(): Applied {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /** The last log entry of the state most recently copied from another store (`beginInstall`); {0, 0} if there was none. */
+  /** The last log entry included in the most recently installed snapshot (`beginInstall`); {0, 0} if none was installed. */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
@@ -205,8 +205,8 @@ export class LevelDB {
   }
 
   /**
-   * Returns the value of `key` with its metadata, or undefined if the key does not exist. To count all puts of the key,
-   * this may have to read older versions, too. So it can take longer than `get`. Throws as `get` does.
+   * Returns the value of `key` with its metadata, or undefined if the key does not exist. Can be slower than `get`,
+   * because computing `created` and `count` may require reading the key's older versions. Throws as `get` does.
    */
   getRecord(key: Bytes, options?: ReadOptions): KeyRecord | undefined {
     this.#checkOpen();
@@ -356,9 +356,9 @@ export class LevelDB {
   }
 
   /**
-   * Merges the rows from `begin` to `end` (both included; undefined means no limit) into one run, without the data that
-   * no read needs. Files outside of the range stay as they are. Blocks the thread until that is done. With `autoFlush`
-   * it flushes first; otherwise it leaves out the writes that are only in memory. Throws as `flush` does.
+   * Merges the rows from `begin` to `end` (both included; undefined means no limit) into one run, and drops their
+   * obsolete versions. Files outside the range stay as they are. Blocks the thread until the merge is done. With
+   * `autoFlush`, it flushes first; otherwise, writes that are only in memory are left out. Throws as `flush` does.
    */
   compactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
@@ -418,7 +418,7 @@ export class LevelDB {
   }
 
   /**
-   * Tells the store whether the write load is low. While it is, the worker merges more eagerly to reclaim disk space.
+   * Tells the store whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space.
    * Does nothing if the worker has failed.
    */
   rest(isResting: boolean): void {
@@ -427,8 +427,8 @@ export class LevelDB {
   }
 
   /**
-   * Discards the history before `sequence`: earlier states can no longer be read. The floor never goes down, and is
-   * capped at the last sequence number.
+   * Discards the history before `sequence`: earlier states can no longer be read. This limit, the history floor, never
+   * goes down and is capped at the last sequence number.
    *
    * The new floor becomes durable with the next `seal` or `flush`. Only then does the worker begin to free the space of
    * the old versions. If a crash comes first, the old floor is valid again, and no version is missing.
@@ -503,7 +503,7 @@ export class LevelDB {
 
   /**
    * Called after an install has replaced the whole content. Begins an empty memtable, and continues from the sequence
-   * number of the new state. Readers of the old state keep the old memtable in memory.
+   * number of the new state. The old memtable stays in memory while iterators or snapshots use it.
    */
   #followInstall(): void {
     this.#memtable.done();
@@ -521,7 +521,10 @@ export class LevelDB {
     return View.take(memtables, this.#upkeep.runs.runs, this.#sequence);
   }
 
-  /** Searches the memtables and runs, newest first. Yields from each the newest version of `key` that `options` allows. */
+  /**
+   * Searches the memtables and runs, newest first. From each one, yields the newest version of `key` that is visible at
+   * the snapshot or sequence number in `options`.
+   */
   *#versions(key: Bytes, options: ReadOptions | undefined): IterableIterator<FoundVersion, undefined> {
     const sequence = this.#sequenceOf(options, key);
     const view = viewOf(options);
@@ -538,7 +541,7 @@ export class LevelDB {
 
   /**
    * Returns `options.sequence`, or Infinity (the newest state) if it is unset. Throws if `key` cannot be read at that
-   * sequence number. Iterators pass no `key`.
+   * sequence number. `key` is omitted when the read is for an iterator.
    */
   #sequenceOf(options: ReadOptions | undefined, key?: Bytes): number {
     const sequence = options?.sequence;

@@ -1,6 +1,6 @@
 /**
  * MANIFEST names the files of the store and says what they contain. It is never changed in place: a new MANIFEST
- * replaces it.
+ * replaces it. Its format is:
  *
  *     manifest = magic[8] format:u16 length:u32 checksum:u32 body[length]
  *     magic    = "kvraftMF"
@@ -18,7 +18,7 @@
  *                [isPacked:u8], only in format 5
  *     merge    = inputCount:varint id:varint[inputCount] output:varint isBottom:u8
  *
- * `isCut` is 1 if `from` is present, and 0 otherwise. The types below explain the other fields.
+ * `isCut` is 1 if `from` is present, and 0 otherwise. The interfaces in this file document the remaining fields.
  *
  * Aging rows are rows that become garbage later, when the history floor rises (run/aging.ts). Only a store with history
  * has them. Version 0.2.0 knows only format 3, so it can still open a store without history. Version 0.3.0 knows formats 3
@@ -57,7 +57,7 @@ export interface TableFile {
   readonly checksum: number;
   readonly smallest: Bytes;
   readonly largest: Bytes;
-  /** How many bytes of the file become garbage as history is discarded, by history floor (run/aging.ts). */
+  /** A histogram of how many bytes of the file become garbage as old history is discarded (run/aging.ts). */
   readonly aging: readonly AgingBytes[];
   /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
   readonly isPacked?: true;
@@ -73,8 +73,8 @@ export interface RunPart {
 }
 
 /**
- * A sorted run: files with ascending ranges of keys that do not overlap. Only runs that take part in a merge may have
- * no files: the output at the beginning, and inputs whose rows were all merged.
+ * A sorted run: files with ascending ranges of keys that do not overlap. A run can be empty only during a merge: an
+ * output before its first file is written, or an input whose rows have all been merged.
  */
 export interface RunState {
   readonly id: number;
@@ -104,8 +104,8 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last log entry of the state most recently installed from another store; {0, 0} if there was none. The Raft log
-   * need not contain the entries up to this one.
+   * The last log entry included in the most recently installed snapshot; {0, 0} if none was installed. The Raft log need
+   * not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */

@@ -10,8 +10,8 @@ export interface LevelDBOptions {
   /** Throws EXISTS if the store exists. Default: false. */
   readonly errorIfExists?: boolean;
   /**
-   * Whether `open` reads and checks every row, so that it finds damage at once. Otherwise the read that needs a damaged
-   * block finds the damage. Default: false.
+   * Whether `open` reads and checks every row, so that it finds damage at once. If false, a damaged block is detected
+   * only when it is read. Default: false.
    */
   readonly paranoidChecks?: boolean | undefined;
   /**
@@ -46,7 +46,7 @@ export interface LevelDBOptions {
    */
   readonly tableBytesMax?: number | undefined;
   /**
-   * Wanted number of runs (sorted sets of rows on disk). If there are more, the worker merges some of them, because a
+   * Target number of runs (sorted sets of rows on disk). If there are more, the worker merges some of them, because a
    * read may have to search every run. Default: 16.
    */
   readonly runsMax?: number | undefined;
@@ -54,7 +54,8 @@ export interface LevelDBOptions {
    * The key range that supports historical reads (`ReadOptions.sequence`). Old versions of these keys are kept until
    * `raiseHistoryFloor` discards them. Default: no keys.
    *
-   * Always open a store with the same range. Opening it without one and then writing discards all its history.
+   * Always open a store with the same range. Writing to a store that was opened without this option discards all its
+   * history.
    */
   readonly versioned?: VersionedRange | undefined;
   /**
@@ -63,14 +64,15 @@ export interface LevelDBOptions {
    */
   readonly dropped?: DroppedRows | undefined;
   /**
-   * Whether the store flushes without calls of `seal` and `flush`, for an owner without a log. The worker then writes
+   * Whether the store flushes automatically. Meant for callers that keep no write-ahead log. If true, the worker writes
    * each full memtable to disk, and `close` flushes the rest. Writes wait when they come faster than the worker can
    * store them. A crash loses the writes since the last flush. Default: false.
    */
   readonly autoFlush?: boolean;
   /**
-   * Lets the caller abort `open`, by throwing, if its write-ahead log does not continue from `sequence`, the store's last
-   * durable write. Called after the folder is locked and before leftover files are removed.
+   * Called by `open` with the sequence number of the store's last durable write. If the caller's write-ahead log does
+   * not continue from there, the callback can throw to abort `open`. It runs after the folder is locked and before
+   * leftover files are removed.
    */
   readonly checkLog?: (sequence: number) => void;
   /** Called each time a sealed memtable has become durable, after `applied` has changed. */
@@ -89,8 +91,8 @@ export interface ReadOptions {
   readonly snapshot?: Snapshot;
   /**
    * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept,
-   * and INVALID_ARGUMENT when the number is larger than the last one. Past states cover only the `versioned` range: an
-   * iterator skips other keys, and a `get` of one throws COMPACTED.
+   * and INVALID_ARGUMENT when no such write exists yet. Past states cover only the `versioned` range: an iterator skips
+   * keys outside that range, and `get` throws COMPACTED for them.
    */
   readonly sequence?: number;
   /** Whether blocks that are read from files go into the cache. Default: true for one key, false for an iterator. */
@@ -102,7 +104,7 @@ export interface ReadOptions {
 export interface IteratorOptions extends ReadOptions {
   /**
    * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,
-   * which otherwise may skip many of them. Default: false.
+   * which otherwise may have to skip many tombstones. Default: false.
    */
   readonly showsDeletions?: boolean;
   /**

@@ -9,7 +9,7 @@ import type { Run } from "./run/run.ts";
 import type { RunFolder } from "./run/run-folder.ts";
 import type { UpkeepWork } from "./upkeep/upkeep-messages.ts";
 
-/** Number of levels in LevelDB. Programs that read the properties ask for each of these levels by its number. */
+/** Number of levels in LevelDB. This store has no levels, but its properties report this many for compatibility. */
 const levels = 7;
 const mebibyte = 1024 * 1024;
 
@@ -102,10 +102,7 @@ function bytesOf(run: Run): number {
   return run.parts.reduce((sum, { table }) => sum + table.file.bytes, 0);
 }
 
-/**
- * Formats the `leveldb.stats` table. The time and bytes of flushes are listed under level 0, those of merges under level
- * 1.
- */
+/** Formats the `leveldb.stats` table. It lists the work of flushes under level 0, and of merges under level 1. */
 function stats(state: StoreState): string {
   const { work } = state;
   const lines = [

@@ -1,14 +1,14 @@
 /**
- * A record is what the store keeps for one version of a key.
+ * A record is what the store keeps for one version of a key: its value and metadata, encoded as follows.
  *
  *     record  = format:u8 flags:u8 [created:varint count:varint] [lease:8 bytes] [expires:varint] value
  *     format  = 1
  *     flags   = 1 tombstone | 2 complete | 4 lease is present | 8 expires is present
  *     value   = the rest of the bytes; a tombstone has none
  *
- * A tombstone marks a deleted key. It has no `created` and no `count`, and is always `01 03`. Example of a put: the
- * record `01 00 AC 02 01 68 69` has the value "hi", which was put at sequence number 300. No other put of the key is
- * known yet.
+ * `created` is the sequence number at which the key was created, and `count` its number of versions since. A tombstone
+ * (a deletion) has neither field, and is always `01 03`. Example: `01 00 AC 02 01 68 69` has `created` 300, `count` 1
+ * and the value "hi".
  *
  * A put does not read older versions on disk. So `created` and `count` may at first be **partial**: they cover only the
  * puts in the same memtable. Older memtables or runs (sorted sets of rows on disk) may contain more puts. A record is
@@ -45,7 +45,7 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   readonly isTombstone: boolean;
   /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
   readonly isComplete: boolean;
-  /** The sequence number of the earliest put of the key that this record knows of; 0 for a tombstone. */
+  /** The sequence number of the earliest put that `count` includes; 0 for a tombstone. */
   readonly created: number;
   /**
    * Number of versions since `created`, including this one. Puts with the same sequence number are one version. 0 for a
@@ -55,8 +55,8 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
 }
 
 /**
- * The sequence number at which a key was created (or recreated after a deletion), and its number of versions since.
- * Unless `isComplete`, both may lack earlier puts in older memtables or runs.
+ * The sequence number at which a key was created (or recreated after a deletion), and its number of versions since. If
+ * `isComplete` is false, both numbers are provisional: older memtables or runs may hold earlier puts of the key.
  */
 export interface Life {
   readonly created: number;
@@ -99,8 +99,7 @@ export function putHeaderBytes(life: Life, lifetime?: Lifetime): number {
 }
 
 /**
- * Writes the header of a put's record at `offset`. The caller writes the value after it. Header and value are then the
- * same bytes that `encodeRecord` returns.
+ * Writes the header of a put's record at `offset`. The caller completes the record by writing the value after the header.
  */
 export function writePutHeader(target: Bytes, offset: number, life: Life, lifetime?: Lifetime): void {
   target[offset] = recordFormat;
@@ -177,8 +176,8 @@ export function valueOfRecord(bytes: Bytes): Bytes | undefined {
 
 /**
  * Returns a view of the value in an encoded record, which is at [start, end) of `bytes`; undefined for a tombstone.
- * Creates no other object, so that scans cause little garbage collection. Throws DecodeError if the header of the
- * record is damaged.
+ * Allocates only the view, so that scans cause little garbage collection. Throws DecodeError if the header of the record
+ * is damaged.
  */
 export function valueBetween(bytes: Bytes, start: number, end: number): Bytes | undefined {
   const flags = checkedFlags(bytes, start, end);

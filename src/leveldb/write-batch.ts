@@ -21,8 +21,8 @@ const utf8Write = Buffer.prototype.utf8Write;
 
 /**
  * Operations that a store applies together, in order, with one sequence number. The batch copies keys and values, so the
- * caller may use their memory again at once. A string stands for its UTF-8 bytes. For any other type a call throws
- * INVALID_ARGUMENT, and leaves the batch unchanged.
+ * caller may use their memory again at once. Strings are stored as UTF-8. A key or value that is neither a string nor a
+ * Uint8Array throws INVALID_ARGUMENT, and leaves the batch unchanged.
  */
 export class WriteBatch {
   readonly #writer = new ByteWriter();
@@ -40,7 +40,7 @@ export class WriteBatch {
     return this.#count;
   }
 
-  /** Size of all operations in bytes: their keys and values, and a few bytes for each. */
+  /** Size of the encoded batch in bytes: all keys and values, plus a few bytes per operation. */
   get approximateSize(): number {
     return this.#writer.length;
   }

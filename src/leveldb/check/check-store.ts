@@ -37,7 +37,7 @@ export interface StoreCheck {
   readonly findings: readonly Finding[];
   /** Files that a crash has left over. The next open removes them. */
   readonly leftovers: readonly string[];
-  /** Files in the folder whose names a store does not use. */
+  /** Unrelated files in the store's folder: a store never creates files with such names. */
   readonly strangers: readonly string[];
   /** Undefined if MANIFEST is missing or cannot be read. */
   readonly store: StoreSummary | undefined;
@@ -139,7 +139,7 @@ function othersOf(
   known.add(manifestPath(folder));
   for (const name of names) {
     const path = `${folder}/${name}`;
-    // On some systems a lock has more than one file. The paths of all of them begin with `lockPath`.
+    // Match `lockPath` as a prefix, because on some systems the lock consists of several files.
     if (known.has(path) || path.startsWith(lockPath(folder))) continue;
     if (path === manifestTemporaryPath(folder)) leftovers.push(path);
     else if (!isRunName(name)) strangers.push(path);
@@ -151,8 +151,8 @@ function othersOf(
 // ---- Checking that MANIFEST is consistent ----
 
 /**
- * Reports inconsistencies within MANIFEST, such as duplicate file numbers. Its checksum has already passed, so they
- * indicate a bug and not disk damage.
+ * Reports inconsistencies within MANIFEST, such as duplicate file numbers. MANIFEST's checksum was already verified, so
+ * an inconsistency indicates a bug rather than disk damage.
  */
 function checkRuns(manifest: Manifest, folder: string, findings: Finding[]): void {
   const { runs, merges, nextNumber, applied, logStart, sequence, historyFloor } = manifest;

@@ -271,7 +271,7 @@ class TableCheck {
       this.#find(place, count === 1 ? found : `${found}, the first of ${count}`, wanted);
   }
 
-  /** Compares the totals of the rows with the footer. */
+  /** Checks that the footer's checksum, counts and ranges match those computed from the file's blocks. */
   #compareFooter(footer: TableFooter): void {
     const place = { block: this.#file.blocks - 1 };
     if (footer.chain !== this.#chain)

@@ -14,8 +14,8 @@ import { Merge, type MergeRules } from "../upkeep/merge.ts";
 import { RowChunkWriter } from "./row-chunk.ts";
 
 /**
- * One call of `read()` stops after about this many versions of keys, so that it does not block the event loop for long.
- * The chunk that it returns is then smaller, or empty if all these keys were deleted.
+ * One call of `read()` examines about this many rows at most, so that it does not block the event loop for long. A call
+ * that hits this limit returns a short chunk, or an empty one if all examined rows were obsolete.
  */
 const versionsPerReadMax = 4096;
 /** A CORRUPTION error of a scan lists at most this many file names. */
@@ -43,13 +43,13 @@ export class DurableScan {
   /** The sequence number of the last write that is included in this scan. */
   readonly sequence: number;
   /**
-   * The oldest sequence number at which the copied state can be read. Without history this is `sequence`. The receiver
-   * passes it to `Install.finish`.
+   * The oldest sequence number at which the copied state can be read. Equals `sequence` unless `withHistory` was set.
+   * The receiving store needs this number for `Install.finish`.
    */
   readonly historyFloor: number;
   /**
-   * Size of the files that the scan reads, in bytes. They also contain deleted and overwritten data, so all chunks
-   * together are smaller.
+   * Size of the files that the scan reads, in bytes. This overestimates the scan's output, because the files also
+   * contain deleted and overwritten data.
    */
   readonly bytes: number;
   /** Number of rows that were read so far. */

@@ -7,13 +7,13 @@ import type { TableLayout } from "../run/table-layout.ts";
 import type { InstallReport, InstallState } from "./install-messages.ts";
 import { oldestIsTombstone, type PreviousRow, RowChunk } from "./row-chunk.ts";
 
-/** `work` checks whether its time slice (`sliceMs`) is over after every this many rows. */
+/** Number of rows that `work` writes before it checks again whether its time slice (`sliceMs`) is over. */
 const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * An install starts a new file when the current one reaches both `tableBytesMax` and 1/32 of the bytes of all earlier
- * files. Growing sizes keep the file count low: about 110 files for 3 GB if `tableBytesMax` is 8 MiB.
+ * While installing a copied store, the size limit of each file is 1/32 of the bytes in all earlier files, but at least
+ * `tableBytesMax`. The growing limit keeps the file count low: about 110 files for 3 GB if `tableBytesMax` is 8 MiB.
  */
 const filePartOfAll = 32;
 
@@ -41,8 +41,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * Used to detect obsolete versions among the received rows: the lowest sequence number at which one of the rows was
-   * overwritten. If this is at or below the history floor, the sender should have dropped that row, and the install fails.
+   * The lowest sequence number at which a received row was overwritten by a newer version. A row overwritten at or below
+   * the history floor can never be read. A correct sender omits such rows, so receiving one fails the install.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;
@@ -89,8 +89,9 @@ export class InstallBuild {
   }
 
   /**
-   * Writes queued rows into files for about 4 ms. Returns undefined until the install has no more rows to receive or write,
-   * and then the state that was passed to `finish`. Throws DecodeError for damaged rows; then only `abandon` may follow.
+   * Writes queued rows into files for about 4 ms. Once `finish` was called and all rows are written, returns the state
+   * passed to `finish`; until then, undefined. Throws DecodeError for damaged rows, after which only `abandon` may be
+   * called.
    */
   work(): InstallState | undefined {
     const untilMs = this.#env.monotonicMs() + sliceMs;

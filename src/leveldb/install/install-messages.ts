@@ -18,8 +18,8 @@ export interface InstallState {
 }
 
 /**
- * A message from the store to its worker about an install, which replaces the whole state of the store. `install` is
- * the number of the install. With this number the worker ignores late messages of an install that has already ended.
+ * A message from the store to its worker about an install, which replaces the whole state of the store. The field
+ * `install` identifies the install, so that the worker can ignore messages that arrive after it has ended.
  */
 export type InstallOrder =
   | { readonly step: "begin"; readonly install: number }

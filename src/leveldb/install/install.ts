@@ -6,8 +6,7 @@ import type { InstallOrder, InstallReport, InstallState } from "./install-messag
 
 /**
  * Callbacks of an install, which replaces the whole state of a store. The caller of `LevelDB.beginInstall` implements
- * them. They are called from the event loop, or inside another call of the store that waits for the worker, such as
- * `flushSealed`.
+ * them. They run from the event loop, or during any store method that waits for the worker, such as `flushSealed`.
  */
 export interface InstallHooks {
   /** The worker has written a chunk of `bytes` bytes and has released its memory. The caller can add the next chunk. */
@@ -23,7 +22,9 @@ export interface InstallStore {
   send(order: InstallOrder): void;
   /** Throws the worker's error if the worker has failed. */
   check(): void;
-  /** Asserts that the state to install is at a later log entry than the store, and not at a lower sequence number. */
+  /**
+   * Asserts that `state` is newer than the store: its log index must be higher, and its sequence number at least as high.
+   */
   checkNewer(state: InstallState): void;
   built(file: TableFile): void;
   /** Closes and removes files that were built for this install. */

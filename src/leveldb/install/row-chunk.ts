@@ -1,17 +1,18 @@
 /**
- * A chunk contains a part of the rows of a store. It is sent to another store, or written into a backup.
+ * A store's rows are streamed in chunks, to another store or into a backup. Each chunk is encoded as follows:
  *
  *     rows = row*, in order, from chunk to chunk as well
  *     row  = sequence:varint keyLength:varint recordLength:varint key record
  *
- * A row has the format of a row in a block (block.ts). Rows ascend by key. There are two kinds of copies:
+ * A row has the format of a row in a block (block.ts). Rows ascend by key. A stream has one of two forms:
  *
  * - **Without history**, there is one row for each key that exists, with its newest version.
  * - **With history**, there are also older versions and tombstones: all that a read at the history floor or above can
  *   see. The newest version of a key comes first. The oldest one is never a tombstone.
  *
- * The record (record.ts) contains the value, and the number of versions since the key was created. So the receiver needs
- * no older version. Example: the key "k" with the value "hi", put once, at sequence number 300:
+ * The record (record.ts) contains the value, and the number of versions since the key was created. The receiver
+ * therefore knows that number without having the older versions. Example: the key "k" with the value "hi", put once, at
+ * sequence number 300:
  *
  *     AC 02  01  07  6B  01 02 AC 02 01 68 69
  */
@@ -48,8 +49,8 @@ export interface PreviousRow {
 }
 
 /**
- * The rows of a chunk from an untrusted source. Each row is checked: the constructor throws DecodeError for the first
- * row, and `advance` for the others.
+ * Iterates over the rows of an untrusted chunk, and validates each one. `advance` throws DecodeError when it reaches an
+ * invalid row. The constructor does the same for the first row.
  */
 export class RowChunk implements RowSource {
   isValid = true;
@@ -64,7 +65,7 @@ export class RowChunk implements RowSource {
   readonly #reader: ByteReader;
   readonly #hasHistory: boolean;
 
-  /** `previous` is the last row of the chunk before. */
+  /** `previous` is the last row of the preceding chunk. This chunk's first row must sort after it. */
   constructor(bytes: Bytes, hasHistory: boolean, previous?: PreviousRow) {
     this.bytes = bytes;
     this.#hasHistory = hasHistory;

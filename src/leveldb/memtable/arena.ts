@@ -2,22 +2,22 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /**
- * An address of a byte in an arena is an unsigned 32-bit number. It consists of the number of a chunk and an offset in
- * the chunk (`chunk << offsetBits | offset`).
+ * An arena address is an unsigned 32-bit number that combines a chunk's number with a byte offset in that chunk: `chunk
+ * << offsetBits | offset`.
  */
 export const offsetBits = 20;
 export const offsetMask = (1 << offsetBits) - 1;
 const chunkBytes = 1 << offsetBits;
-/** The first chunk is small, because small stores are common. */
+/** Size of an arena's first chunk. It is smaller than later chunks, so that a store with few writes uses little memory. */
 const firstChunkBytes = 16 * 1024;
 /**
- * Entries up to this size, in bytes, share a chunk with others. A larger entry gets a chunk of its own. Therefore the
- * unused space at the end of a shared chunk is always small.
+ * When an entry does not fit into the current chunk and is larger than this, it gets a dedicated chunk, and the current
+ * one stays in use. So at most this many bytes are wasted at the end of a chunk.
  */
 const sharedBytesMax = chunkBytes / 8;
 export const chunksMax = 1 << (32 - offsetBits);
 
-/** Keeps the chunks of released memtables for new ones. Memory that was used before causes no page faults. */
+/** Recycles the memory chunks of released memtables, which avoids the page faults of freshly allocated memory. */
 export class ChunkPool {
   readonly #free: SharedArrayBuffer[] = [];
   readonly #chunksMax: number;
@@ -66,8 +66,8 @@ export class Arena {
   }
 
   /**
-   * Whether the arena has used more than half of its `chunksMax` chunks, so the memtable should be sealed. The other half
-   * is headroom for writes that arrive until then.
+   * Whether the arena has used more than half of its `chunksMax` chunks, so the memtable should be sealed. The remaining
+   * half is headroom for writes that arrive before the seal.
    */
   get isNearLimit(): boolean {
     return this.chunks.length > chunksMax / 2;

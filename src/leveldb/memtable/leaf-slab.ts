@@ -11,8 +11,8 @@ export interface Leaf {
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
   /**
-   * `firstHigh` and `firstLow` cache eight bytes of this leaf's first key, to speed up the binary search for a leaf. The
-   * prefix that is common to all compared keys is skipped. Unused in the first leaf.
+   * `firstHigh` and `firstLow` cache eight bytes of this leaf's first key, to speed up the binary search over leaves.
+   * The bytes are taken after the prefix that the leaves' first keys share. The search never compares leaf 0.
    */
   firstHigh: number;
   firstLow: number;

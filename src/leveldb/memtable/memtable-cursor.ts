@@ -76,7 +76,7 @@ export class MemtableCursor implements Cursor {
     const { index, memory } = this.#memtable;
     const { key, sequence } = this;
     // Seek to the key's newest version with a lower sequence number. Stepping forward would be wrong: inserts may have
-    // shifted the index, and the next entry may be an overwritten one with the same sequence number.
+    // invalidated `#place`, and the next entry may be an overwritten one with the same sequence number.
     this.#go(index.placeOf(key, this.#stamp, sequence - 1));
     const address = index.at(this.#place);
     const isFound = address !== -1 && memory.compareKey(address, key, 0) === 0;
@@ -155,8 +155,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * After a forward move, skips the versions of the current key that are newer than the cursor's snapshot. Sets `isBlind`
-   * if all of them are. Must start at the key's newest version or at a visible one.
+   * After a forward move, skips the versions of the current key that are newer than the cursor's snapshot. Sets
+   * `isBlind` if the key has no visible version. The cursor must start at the key's newest version or at a visible one.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);

@@ -1,10 +1,10 @@
 /**
- * An entry is one version of a key in a memtable's arena: 32-bit words, then bytes.
+ * A memtable stores each version of a key as an entry, with this memory layout:
  *
  *     entry = keyLength:u32 recordLength:u32 sequenceLow:u32 sequenceHigh:u32 stamp:u32 key record
  *
- * Key and record have the same format and order as on disk. `stamp` is the memtable's write counter when the entry was
- * made.
+ * `record` is the value with its metadata (record.ts). `sequenceLow` and `sequenceHigh` are the halves of the sequence
+ * number. `key` and `record` are laid out as on disk. `stamp` is the memtable's write counter when the entry was made.
  */
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
@@ -35,7 +35,9 @@ export class EntryMemory {
     return this.words[address >>> offsetBits]![((address & offsetMask) >>> 2) + 4]!;
   }
 
-  /** Returns a copy of the key, because a later memtable will use the memory again. */
+  /**
+   * Returns the key of the entry at `address`. The key is copied, so it stays valid when the memtable's memory is reused.
+   */
   key(address: number): Bytes {
     const start = (address & offsetMask) + entryHeaderBytes;
     return this.chunks[address >>> offsetBits]!.slice(start, start + this.#keyLength(address));
@@ -46,9 +48,7 @@ export class EntryMemory {
     return isTombstoneAt(this.chunks[address >>> offsetBits]!, recordAt);
   }
 
-  /**
-   * Returns the record without a copy. The caller must not keep it, because a later memtable will use the memory again.
-   */
+  /** Returns the record at `address` without copying it. The bytes are valid only until the memtable is released. */
   record(address: number): Bytes {
     const words = this.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;
@@ -57,8 +57,8 @@ export class EntryMemory {
   }
 
   /**
-   * Returns a copy of the value; undefined for a tombstone. Creates no other object, so that reads cause little garbage
-   * collection.
+   * Returns a copy of the value; undefined for a tombstone. Allocates only the result, so that reads cause little
+   * garbage collection.
    */
   value(address: number): Bytes | undefined {
     const words = this.words[address >>> offsetBits]!;

@@ -35,11 +35,11 @@ export class MemtableIndex {
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
   /**
-   * The binary search over leaves compares their first keys (except that of leaf 0). This is the length of the common
-   * prefix of these keys, which the comparisons skip.
+   * Length of the prefix shared by the first keys of all leaves except leaf 0. The binary search over leaves skips this
+   * prefix when it compares keys.
    */
   #shared = Infinity;
-  /** Number of leaves that are in use in the last slab. The next new leaf comes from there. */
+  /** Leaves are allocated in groups (slabs). This is the number of leaves already taken from the newest slab. */
   #slabUsed = 0;
   /** The result of the last `#seek`: a leaf and a slot in it. Kept in fields so that a put allocates no result object. */
   #leaf = 0;
@@ -56,8 +56,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of the newest version of `key` that is not after `stamp` (the memtable's write counter) or
-   * `sequence`; -1 if there is none. Remembers the position for `insertFound` and `replaceFound`.
+   * Returns the address of the newest version of `key`, or -1. Ignores versions written after `stamp` (the memtable's write
+   * counter) or with a sequence number above `sequence`. Remembers the position for `insertFound` and `replaceFound`.
    */
   find(key: Bytes, stamp: number, sequence: number): number {
     this.#seek(key, stamp, sequence);
@@ -67,15 +67,15 @@ export class MemtableIndex {
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
   }
 
-  /** Returns the place of the version that `find` would find. If there is none, returns the place where it would be. */
+  /** Searches as `find` does, but returns a position in the index: that of the match, or else where it would be inserted. */
   placeOf(key: Bytes, stamp: number, sequence: number): Place {
     this.#seek(key, stamp, sequence);
     return this.#normalized({ leaf: this.#leaf, place: this.#place });
   }
 
   /**
-   * Inserts a new version of the key before its other versions. Requires that the last call was `find` for the newest
-   * version of this key, because `find` has remembered the place.
+   * Inserts the entry at `address` as the newest version of `key`. Must directly follow a `find` for the key's newest
+   * version, which determines the insert position.
    */
   insertFound(key: Bytes, address: number): void {
     let leaf = this.#leaves[this.#leaf]!;
@@ -236,7 +236,7 @@ export class MemtableIndex {
     return this.#memory.stamp(address) > stamp || this.#memory.sequence(address) > sequence;
   }
 
-  /** Sets the length of a leaf's common key prefix, and refreshes the eight bytes after it that are cached for each key. */
+  /** Sets the length of a leaf's common key prefix. For each key, caches the eight bytes that follow the new prefix. */
   #share(leaf: Leaf, shared: number): void {
     leaf.shared = shared;
     for (let at = 0; at < leaf.count; at++) {
@@ -265,7 +265,7 @@ export class MemtableIndex {
 
   /**
    * Splits a full leaf in two before an insert. Updates the insert position (`#leaf`, `#place`), and returns the half
-   * that contains it.
+   * into which the new entry goes.
    */
   #split(leaf: Leaf): Leaf {
     const half = leafPlaces >>> 1;

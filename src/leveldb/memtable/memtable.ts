@@ -22,10 +22,7 @@ import { LeafPool } from "./leaf-slab.ts";
 import { EntryMemory, entryHeaderBytes } from "./memtable-entry.ts";
 import { type IndexParts, MemtableIndex } from "./memtable-index.ts";
 
-/**
- * Average size of an entry in the index, in bytes: an address and eight bytes of the key, in leaves that are two thirds
- * full.
- */
+/** Average index memory per entry, in bytes. An entry takes 12 bytes, and index leaves are about two thirds full. */
 const indexBytesPerEntry = 18;
 const stampMax = 0xffff_ffff;
 
@@ -35,13 +32,13 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/** Size of the pool for memtable indexes, as a fraction of the pool for keys and values. Sized for small values. */
+/**
+ * Size of the pool for memtable indexes, as a fraction of the pool for keys and values. The fraction assumes small
+ * values, where the index takes the largest share.
+ */
 const leavesPart = 1 / 4;
 
-/**
- * Keeps the memory of released memtables for new ones. Memory that was used before causes no page faults and no garbage
- * collection.
- */
+/** Recycles the memory of released memtables. This avoids garbage collection, and the page faults of fresh memory. */
 export class MemtablePool {
   readonly chunks: ChunkPool;
   readonly leaves: LeafPool;
@@ -94,7 +91,7 @@ export class Memtable {
 
   /**
    * Whether the memtable has used more than half of its address space or of its 32-bit write counter, and should be
-   * sealed. The other half is headroom for writes that arrive until then.
+   * sealed. The remaining half is headroom for writes that arrive before the seal.
    */
   get isNearLimit(): boolean {
     return this.#arena.isNearLimit || this.#stamp > stampMax / 2;
@@ -123,7 +120,7 @@ export class Memtable {
     this.#place(key, address, older, sequence);
   }
 
-  /** Writes a tombstone for the key. Requires the same as `put`. */
+  /** Writes a tombstone for the key. `sequence` must not be lower than that of any earlier operation on the key. */
   delete(key: Bytes, sequence: number): void {
     const older = this.index.find(key, stampMax, Infinity);
     assert(
@@ -137,14 +134,14 @@ export class Memtable {
   }
 
   /**
-   * Returns the address of the newest version of `key` that is not after `stamp` (a result of `pin`) or `sequence`; -1 if
-   * there is none.
+   * Returns the address of the newest version of `key`, or -1. Ignores versions written after `pin` returned `stamp`,
+   * and versions with a sequence number above `sequence`.
    */
   find(key: Bytes, stamp = stampMax, sequence = Infinity): number {
     return this.index.find(key, stamp, sequence);
   }
 
-  /** Returns a copy of the record at an address, because a later memtable will use the memory again. */
+  /** Returns the record at `address`. The record is copied, so it stays valid when the memtable's memory is reused. */
   record(address: number): Bytes {
     return this.memory.record(address).slice();
   }
@@ -165,7 +162,7 @@ export class Memtable {
     this.#pins.splice(place, 0, stamp);
   }
 
-  /** Called when a reader no longer needs its state. `stamp` is the number that `pin` has returned for this state. */
+  /** Releases the versions that `pin` preserved for an iterator or snapshot. `stamp` is the number that `pin` returned. */
   unpin(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
     assert(place !== -1, "a view is unpinned once");
@@ -173,7 +170,7 @@ export class Memtable {
     this.#releaseIfUnused();
   }
 
-  /** Returns the shared memory, to send it to the worker. Requires that no write follows. */
+  /** Returns the shared memory, to send it to the worker. The memtable must not be written afterwards. */
   parts(): MemtableParts {
     return { chunks: this.#arena.buffers(), index: this.index.parts() };
   }
@@ -213,8 +210,8 @@ export class Memtable {
   }
 
   /**
-   * Whether an iterator, a snapshot or a read of the past may need the version at `address`. A version of `key` with the
-   * number `sequence` is about to overwrite it.
+   * Called when a write at `sequence` overwrites `key`. Returns whether the old version, at `address`, must be kept for
+   * an iterator, a snapshot or a historical read.
    */
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;

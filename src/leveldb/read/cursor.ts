@@ -13,7 +13,7 @@ export interface Cursor {
   readonly isValid: boolean;
   /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
-  /** The current key. This and all members below, except the seek methods, require `isValid`. */
+  /** The current key. Like all members below except the seek methods, it may be used only while `isValid` is true. */
   readonly key: Bytes;
   /** The sequence number of the version at the cursor. */
   readonly sequence: number;
@@ -28,9 +28,7 @@ export interface Cursor {
   readRow(row: ShownRow): void;
   /** Fills `life` with the current version's metadata: when the key was created, and how many versions it has had. */
   readLife(life: MutableLife): void;
-  /**
-   * Moves to the next older version of the same key. Returns false if there is none; then only a seek may follow.
-   */
+  /** Moves to the next older version of the same key. If there is none, returns false, and the next call must be a seek. */
   nextVersion(): boolean;
   next(): void;
   prev(): void;

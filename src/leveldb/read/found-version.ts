@@ -27,8 +27,8 @@ export function valueIn(version: FoundVersion | undefined): Bytes | undefined {
 }
 
 /**
- * Combines the newest versions of a key from each memtable and run into its current value and metadata. Reads older ones
- * only as far as needed to compute `created` and `count`. Returns undefined if the key is missing or deleted.
+ * Returns a key's current value and metadata. `newestFirst` yields the key's newest version in each memtable and run,
+ * and is consumed only until `created` and `count` are known. Returns undefined if the key is missing or deleted.
  */
 export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undefined {
   let newest: (StoredRecord & { sequence: number }) | undefined;
@@ -83,9 +83,7 @@ export function newestBelow(
   return undefined;
 }
 
-/**
- * Yields the newest version of the key at or below `sequence` from each run that has one. Begins with the newest run.
- */
+/** Searches `runs` in order. From each run, yields the newest version of `key` at or below `sequence`, if there is one. */
 export function* versionsIn(
   runs: readonly Run[],
   key: Bytes,

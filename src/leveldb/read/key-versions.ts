@@ -30,8 +30,9 @@ interface NewestInLayer extends Life {
 }
 
 /**
- * Iterates over the versions of one key, newest first, back to the one that was current at the history floor. Deletions
- * with no older value are omitted, so that the result is the same whether or not a merge has dropped them.
+ * Iterates over the versions of one key, newest first, back to the one that was current at the history floor. A deletion
+ * is omitted if no older value of the key is retained: a merge may drop such a deletion at any time, and must not change
+ * the result.
  *
  * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
@@ -43,11 +44,11 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   /** One cursor per memtable or run with unread versions of the key, newest first. Created by the first `next`. */
   #cursors: Cursor[] | undefined;
   /**
-   * Each memtable or run may have counted only its own versions of the key. To get the totals, `#below[n]` holds the
-   * version count and creation sequence number from everything older than `#cursors[n]`.
+   * `#below[n]` summarizes the key in all memtables and runs older than `#cursors[n]`: when it was created, and how many
+   * versions it had. This is needed because a record may count only the versions in its own memtable or run.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
-  /** Deletions that are held back until an older value of the key is found. Without one, they are never returned. */
+  /** Deletions that were read but not returned yet. They are returned only if an older value of the key is found. */
   readonly #waiting: KeyVersion[] = [];
   readonly #ready: KeyVersion[] = [];
   #previous = Infinity;

@@ -36,8 +36,8 @@ export class MergingIterator {
   #cursors: readonly Cursor[] | undefined;
   #current: Cursor | undefined;
   /**
-   * The nearest key, in the direction of travel, of any cursor other than `#current`; undefined if there is none. Until
-   * `#current` reaches this key, a step can ignore the other cursors.
+   * Among all cursors except `#current`, the key that the iteration will reach first; undefined if they are all
+   * exhausted. Until `#current` reaches this key, only `#current` has to move.
    */
   #otherKey: Bytes | undefined;
   /** Whether more than one cursor is positioned on the current key. */
@@ -167,8 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns when the current key was created, and its total number of versions. `newest` may cover only one memtable or
-   * run, so this adds the versions in older ones.
+   * Returns when the current key was created, and its total number of versions. `newest`, the metadata read from
+   * `current`, may not count the versions in older memtables and runs, so this method adds them.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();
@@ -238,8 +238,8 @@ export class MergingIterator {
   }
 
   /**
-   * Makes the nearest key of all cursors in `direction` the current key. Skips deleted keys unless `#showsDeletions` is
-   * set. The caller must have positioned the cursors.
+   * Moves the iterator to the smallest key that any cursor is on, or to the largest if `direction` is -1. Skips deleted
+   * keys unless `#showsDeletions` is set. The caller must have positioned the cursors.
    */
   #findShownKey(direction: 1 | -1): void {
     this.#direction = direction;
@@ -266,8 +266,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns the cursor with the nearest key in `direction`. On a tie, prefers the newest memtable or run that has a
-   * visible version of the key.
+   * Returns the cursor with the smallest key, or with the largest if `direction` is -1. On a tie, prefers the newest
+   * memtable or run that has a visible version of the key.
    */
   #nearest(direction: 1 | -1): Cursor | undefined {
     let nearest: Cursor | undefined;
@@ -292,7 +292,7 @@ export class MergingIterator {
     return nearest;
   }
 
-  /** Moves `current`, and all other cursors that stand on the same key, past this key. */
+  /** Moves every cursor that is on the current key, including `current`, one key further in `direction`. */
   #leave(current: Cursor, direction: 1 | -1): void {
     if (this.#isShared) {
       const { key } = current;

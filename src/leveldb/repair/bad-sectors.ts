@@ -3,7 +3,7 @@ import { codeOf } from "../../env/error-code.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 
-/** The system reads a file in pages of this many bytes, so a bad sector costs a whole page. */
+/** The operating system reads files in pages of this many bytes, so one bad sector makes a whole page unreadable. */
 const pageBytes = 4096;
 
 /**

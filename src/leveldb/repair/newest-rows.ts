@@ -28,7 +28,10 @@ export function* newestRows(
   }
 }
 
-/** Groups the files into as few non-overlapping runs as possible. Merging costs one open file and one comparison per run. */
+/**
+ * Groups the files into runs, so that no two files of a run overlap. Uses as few runs as possible, because a merge needs
+ * one open file for each run, and compares all runs for each key.
+ */
 function runsOf(files: readonly TableFile[]): RunPart[][] {
   const runs: RunPart[][] = [];
   for (const file of files.toSorted((a, b) => compareBytes(a.smallest, b.smallest))) {

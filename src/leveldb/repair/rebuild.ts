@@ -63,7 +63,10 @@ export class Rebuild {
     this.#manifest = { ...manifest, runs };
   }
 
-  /** For a lost MANIFEST: copies the readable rows of each file into a new run. Call `keepNewest` later to merge them. */
+  /**
+   * Used when MANIFEST is lost. Copies the readable rows of each file into a separate new run. Call `keepNewest` later
+   * to merge these runs.
+   */
   takeFiles(numbers: readonly number[]): void {
     for (const number of numbers) this.#addRun(this.#salvage(number, undefined, undefined));
   }

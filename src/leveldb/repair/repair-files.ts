@@ -1,12 +1,13 @@
 /**
- * Makes a repair atomic. Each repair has a number, which is above all numbers in the folder. Example with 42:
+ * Makes a repair atomic. Each repair gets a number higher than any in the folder's file names. Repair 42 creates:
  *
  *     REPAIRING-42          an empty file; while it exists, the repair is unfinished and nobody opens the store
  *     000043.run ...        the new files
  *     000007.run.lost-42    a replaced file, with its old bytes; also MANIFEST.lost-42
  *     REPAIR-42.txt         the report
  *
- * A repair never changes or removes an old file. So the names are enough to undo an unfinished repair.
+ * A repair only renames old files, and never changes or removes them. An unfinished repair can therefore be undone from
+ * the file names alone.
  */
 import type { Disk } from "../../env/disk.ts";
 import { replaceFile } from "../../env/replace-file.ts";
@@ -35,14 +36,14 @@ export class RepairFiles {
   }
 
   /**
-   * Starts a repair by durably creating its marker file `REPAIRING-N`. N is at least `least`, and above all numbers in
-   * use.
+   * Starts a repair by durably creating its marker file `REPAIRING-N`. N is at least `least`, and higher than the number
+   * of any table file or earlier repair in the folder.
    */
   static begin(disk: Disk, folder: string, least: number): RepairFiles {
     const number = disk.list(folder).reduce((most, name) => Math.max(most, numberIn(name) + 1), least);
     const files = new RepairFiles(disk, folder, number);
-    // `undo` needs an old MANIFEST to rename over the new one. If there is none, create an empty file, which a later
-    // repair also treats as a lost MANIFEST.
+    // `undo` gets rid of the new MANIFEST by renaming the old one over it. So if MANIFEST is missing, create an empty
+    // placeholder. A later repair treats an empty MANIFEST like a missing one.
     if (!disk.exists(manifestPath(folder))) replaceFile(disk, folder, manifestName, emptyBytes);
     disk.open(files.#markerPath, "create").close();
     files.#sync();
@@ -55,7 +56,7 @@ export class RepairFiles {
     this.number = number;
   }
 
-  /** Renames a file so that no store reads or removes it. Returns the new name. */
+  /** Appends `.lost-N` to a file's name, so that the store neither reads nor removes the file. Returns the new name. */
   setAside(name: string): string {
     this.#disk.rename(`${this.#folder}/${name}`, `${this.#folder}/${name}${this.#suffix}`);
     return name + this.#suffix;

@@ -1,8 +1,8 @@
 import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 
 /**
- * A key range in which a repair could not recover all rows. Both ends are included, and undefined means no limit. Such a
- * key may now be missing, have an older value, or exist although it was deleted.
+ * A key range in which a repair could not recover all rows. Both ends are included, and undefined means no limit. A key
+ * in this range may now be missing, have an older value, or exist although it was deleted.
  */
 export interface LostKeys {
   readonly first: Bytes | undefined;
@@ -14,7 +14,9 @@ export interface DamagedFile {
   readonly name: string;
   readonly problem: string;
   readonly rowsRead: number;
-  /** Number of unreadable rows. Undefined if MANIFEST and the file's footer, which record the row count, are both lost. */
+  /**
+   * Number of unreadable rows. Undefined if the file's row count is unknown, because both its footer and MANIFEST are lost.
+   */
   readonly rowsLost: number | undefined;
   readonly lostKeys: readonly LostKeys[];
 }

@@ -81,10 +81,11 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   if (isManifestLost) rebuild.takeFiles(runNames.map((name) => Number.parseInt(name, 10)));
   else rebuild.takeRuns(manifest, problems);
   const lostWrites = takesLog ? log.lostWrites(rebuild.manifest.sequence) : [];
-  // If MANIFEST is lost, the last flush may be incomplete in the table files, so replay the whole log.
+  // Without MANIFEST, it is unknown which writes reached the table files, so replay the log from its beginning.
   if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
   if (isManifestLost) rebuild.keepNewest();
-  // Set aside every table file that the new MANIFEST omits. It may hold lost rows, and the next open would delete it.
+  // Set aside every table file that the new MANIFEST omits. Otherwise the next open would delete such a file, although
+  // it may hold rows that this repair could not recover.
   const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
   const replaced = [
     manifestName,

@@ -23,8 +23,8 @@ interface Version {
 
 /**
  * Copies the readable rows of table file `number` to `sink` in order, and reports what was lost. `part` is the file's
- * entry in MANIFEST, if that is intact. A file that exists but cannot be opened may be undamaged, so this throws
- * IO_ERROR.
+ * entry in MANIFEST; undefined if MANIFEST is lost. If the file exists but cannot be opened, throws IO_ERROR rather than
+ * reporting its rows as lost, because they may be intact.
  */
 export function salvageFile(
   env: CheckEnv,
@@ -36,8 +36,8 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // The file may hold blocks of another store's file with the same name. Such blocks pass their own checksums, so check the
-  // footer. If it does not match, salvage nothing.
+  // Blocks copied from a same-named file of a different store pass their own checksums. Only the footer reveals them: it
+  // disagrees with the blocks or with MANIFEST. Salvage nothing from such a file.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -81,7 +81,7 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
 
 /**
  * Decodes the last block as the file's footer; undefined if that fails. `isMixed` means that some blocks come from another
- * file: all are present and valid, but they do not match the footer's overall checksum.
+ * file: every block is present and valid by itself, but together they do not match the footer's overall checksum.
  */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;

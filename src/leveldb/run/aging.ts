@@ -1,7 +1,7 @@
 /**
- * Tracks how many bytes of a file become garbage as the history floor (the oldest readable sequence number) rises. These
- * are versions overwritten within the file, and rows that match the option `dropped`. With these totals the worker can
- * estimate what a merge would free without reading the file.
+ * Tracks how many bytes of a file become garbage as the history floor (the oldest readable sequence number) rises. Two
+ * kinds of rows are counted: versions that have a newer version in the same file, and rows that match the option
+ * `dropped`. With these totals the worker can estimate what a merge would free without reading the file.
  */
 
 /** `bytes` bytes of a file become garbage once the oldest readable sequence number reaches `floor`. */
@@ -10,11 +10,14 @@ export interface AgingBytes {
   readonly bytes: number;
 }
 
-/** Maximum number of buckets (`AgingBytes`) in a file's histogram of future garbage. Beyond it, buckets are widened. */
+/** Each file has a histogram of when its bytes become garbage. Above this many buckets, the bucket width is doubled. */
 const groupsMax = 16;
 
 export class AgingCounter {
-  /** Histogram buckets of garbage bytes by history floor. Example: if `#width` is 8, bucket 2 covers the floors 16 to 23. */
+  /**
+   * The histogram's buckets, by number. Example: if `#width` is 8, bucket 2 counts the bytes that become garbage when
+   * the history floor reaches a sequence number from 16 to 23.
+   */
   #groups = new Map<number, { floor: number; bytes: number }>();
   #width = 1;
 
@@ -27,8 +30,8 @@ export class AgingCounter {
       return;
     }
     group.bytes += bytes;
-    // Keep the highest floor of the bucket, so that its bytes are not reported as garbage before a merge can drop them
-    // all.
+    // A bucket's rows become garbage at different history floors. Record the highest, so that the bucket counts as
+    // garbage only when a merge can drop all its rows.
     if (floor > group.floor) group.floor = floor;
   }
 

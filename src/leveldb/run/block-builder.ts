@@ -11,9 +11,15 @@ import type { TableLayout } from "./table-layout.ts";
  * they have at most this number of bytes.
  */
 const rowHeaderBytesMax = 24;
-/** A compressed block expands to at most this many times the block size, because reading one key decompresses all of it. */
+/**
+ * Limits a compressed block's uncompressed size to this multiple of the block size. Reading one key decompresses its
+ * whole block, so larger blocks would slow down reads.
+ */
 const packedBlocksMax = 8;
-/** Target fill ratio of a compressed block. It leaves a margin, because a block that overflows must be compressed again. */
+/**
+ * Target fill ratio of a compressed block. It is below 1 because the compressed size is only predicted, and a block that
+ * turns out too large must be compressed again with fewer rows.
+ */
 const aimedFill = 0.97;
 
 /** Callback that receives a finished block. The payload ends at `end`, and is followed by room for the checksum. */

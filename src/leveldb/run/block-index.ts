@@ -1,10 +1,10 @@
 /**
- * The index tells which block of a run's file contains a key. It has a separator between each block and the next
- * one: a short key that is at or after the last key of the block, and before the first key of the next block.
+ * A table file's index maps a key to its block. For each pair of adjacent blocks it stores a separator: a short key at
+ * or after the last key of the first block, and before the first key of the second. The encoding is:
  *
- *     index = count:u32 end:u32[count] separator bytes
+ *     index = count:u32 end:u32[count] separator[count]
  *
- * The separator of block i ends at end[i], counted from the start of the first separator.
+ * The `count` separators are concatenated. Separator i follows block i, and ends at offset end[i] of the concatenation.
  */
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
@@ -16,8 +16,8 @@ export class BlockIndexBuilder {
   readonly #separators = new ByteWriter(1024);
 
   /**
-   * Adds the separator between two adjacent blocks. `last` is the last key of the first one, and `first` the first key
-   * of the second.
+   * Adds the index key that separates two adjacent blocks. The earlier block ends with the key `last`, and the later
+   * block begins with the key `first`.
    */
   add(last: Bytes, first: Bytes): void {
     this.#separators.raw(separatorOf(last, first));
@@ -79,8 +79,8 @@ export class BlockIndex {
   }
 
   /**
-   * Returns the number of the last block that may contain a version of the key. Requires the same as `blockOf`. Only a
-   * key with many versions, or with large ones, is in more than one block.
+   * Returns the number of the last block that may contain a version of the key. Differs from `blockOf` when the key's
+   * versions may span several blocks. The key must begin with the prefix that all keys of the file share.
    */
   lastBlockOf(key: Bytes): number {
     return this.#firstBlock(key, 1);
@@ -126,21 +126,21 @@ export function sharedBytesOf(a: Bytes, b: Bytes): number {
 }
 
 /**
- * Returns a short key that is at or after `last` and before `first`. If both are the same key (in two versions), the
- * result is this key.
+ * Returns a short key that separates two blocks: at or after `last`, which ends one block, and before `first`, which
+ * begins the next. If `last` equals `first` (the key's versions span both blocks), returns that key.
  */
 export function separatorOf(last: Bytes, first: Bytes): Bytes {
   const limit = Math.min(last.length, first.length);
   const shared = sharedBytesOf(last, first);
-  // `first` begins with `last`. So `last` is the shortest key that is at or after `last` and before `first`.
+  // `last` is a prefix of `first`, so no separator can be shorter than `last` itself.
   if (shared === limit) return copyBytes(last);
   if (last[shared]! + 1 < first[shared]!) {
     const separator = last.slice(0, shared + 1);
     separator[shared]!++;
     return separator;
   }
-  // The first differing bytes have no value between them, so increment a later byte of `last` instead. Example: "abx" and
-  // "b" give "ac".
+  // Where the keys first differ, their bytes are consecutive, so no byte fits between them. Increment a later byte of
+  // `last` instead. Example: "abx" and "b" give "ac".
   for (let at = shared + 1; at < last.length; at++)
     if (last[at]! < 0xff) {
       const separator = last.slice(0, at + 1);

@@ -1,5 +1,6 @@
 /**
- * The format of a block of rows, and the checksum that every block of a run's file has.
+ * Every block of a table file ends with a checksum, and the payload of a data block holds rows. In this grammar, the
+ * checksum's seed uses the file's number (`file`) and the block's position in the file (`block`):
  *
  *     block    = payload checksum:u32
  *     checksum = CRC-32 of payload, seeded with (file + 1) * 0x9e3779b1 ^ (block + 1) * 0x85ebca6b  (mod 2^32)
@@ -7,8 +8,8 @@
  *     row      = sequence:varint keyLength:varint recordLength:varint key record
  *
  * A record is a value with its metadata, or a deletion (record.ts). Rows ascend by key, and the newest version of a key
- * comes first. The seed of the checksum contains the numbers of the file and the block. So the checksum also finds a
- * valid block in the wrong place.
+ * comes first. Each `offset` is the start of a row in the payload. Because of its seed, the checksum also detects an
+ * intact block that is in the wrong file or position.
  *
  * Example: the key "k" at sequence 7 with the record `01 03`, alone in block 0 of file 1:
  *
@@ -151,7 +152,7 @@ export class RowPointer {
     const { bytes, keyStart } = this;
     const length = end - start;
     if (this.keyEnd - keyStart !== length) return false;
-    // Compare the last bytes first, because the keys of two neighbours usually differ at the end.
+    // Compare the last bytes first, because adjacent keys usually share a prefix and differ at the end.
     for (let at = length - 1; at >= 0; at--) if (bytes[keyStart + at] !== other[start + at]) return false;
     return true;
   }

@@ -1,7 +1,7 @@
 import type { MemoryFor, Table } from "../../env/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** Maximum number of blocks in one read-ahead. Per block, this takes about a third of the time of single reads. */
+/** Maximum number of blocks in one read-ahead. Reading them together is about three times faster than one by one. */
 const aheadMax = 8;
 
 /** A read-ahead buffer for one reader that goes through the blocks of a file in order. */

@@ -1,6 +1,6 @@
 /**
- * A Bloom filter tells which keys a run's file may contain. It tests 6 bits for each key. With the usual size of 10
- * bits for each key, about one in a hundred missing keys causes a useless read.
+ * A Bloom filter tells which keys a run's file may contain. It tests 6 bits for each key. With the usual size of 10 bits for
+ * each key, about 1 % of the lookups for absent keys are false positives. The bits are laid out and chosen as follows:
  *
  *     filter = bits, lowest first in each byte; any length above 0
  *     probe i of a key with hash h is bit (h + i * step) mod 2^32, scaled to the number of bits

@@ -2,8 +2,8 @@
  * Estimates how much of a store is garbage: old versions and deletions that a merge would remove.
  *
  * The footer of each file lists one key in 256, chosen by the hash of the key, with the size of its newest version.
- * These keys are the samples. If several files list the same key, only the size in the newest file is live, and the
- * other sizes are garbage. With n samples, the estimate is wrong by about 1 / sqrt(n). Example: 3 % for 1000 samples,
+ * These keys are the samples. If several files list the same key, the version in the newest file is live, and those in
+ * older files are garbage. With n samples, the estimate is wrong by about 1 / sqrt(n). Example: 3 % for 1000 samples,
  * which stand for 256,000 keys.
  */
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
@@ -11,8 +11,8 @@ import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 const sampleMask = 0xff;
 
 /**
- * The sampled keys of a file, in the order of the keys: the hash, and the size of the newest version in bytes (0 for a
- * tombstone).
+ * A sample of a file's keys, as parallel arrays in key order: each key's hash, and the size of its newest version in
+ * bytes (0 for a tombstone).
  */
 export interface KeySample {
   readonly hashes: readonly number[];
@@ -64,14 +64,14 @@ export function decodeSample(reader: ByteReader): KeySample {
 
 /**
  * Estimates from sampled keys which fraction of the files is garbage (`part`, 0 to 1). Garbage means tombstones written
- * at or before `historyFloor`, and versions that a newer file overwrote by then. Only the newest version of a key in each
- * file is considered. Also returns the number of distinct sampled keys.
+ * at or before `historyFloor`, and versions overwritten at or before `historyFloor` by a row in a newer file. Only the
+ * newest version of a key in each file is considered. Also returns the number of distinct sampled keys.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /** Files are visited from new to old. This maps a key's hash to the next newer file that has overwritten the key. */
+  /** For each key hash, the last visited file that has the key. Files are visited from new to old. */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;

@@ -1,12 +1,13 @@
 /**
- * A packed block is a compressed block of rows. A reader first expands it into the plain form of block.ts.
+ * A packed block is a compressed block of rows. A reader first expands it into the plain form of block.ts. The packed
+ * format is:
  *
  *     payload = body kind:u8 count:u32 rowsBytes:u32 zero:u32
  *     kind    = 1: the body is row[count] | 2: the body is a zstd frame of row[count]
  *     row     = sequence:varint keyLength:varint recordLength:varint shared:varint rest record
  *
- * A key consists of the first `shared` bytes of the key before it, and of `rest`. `rowsBytes` is the size of the rows in
- * the plain form. A plain payload ends with its number of rows, which is never zero. So each block tells its own form.
+ * Each key is the first `shared` bytes of the previous key, followed by `rest`. `rowsBytes` is the uncompressed size of
+ * the rows. The final `zero` marks the block as packed: a plain payload ends with its row count, which is never 0.
  *
  * Example: the keys "ka" and "kb" at sequence 7, each with the record `01 03`:
  *

@@ -10,7 +10,10 @@ import { BlocksAhead } from "./blocks-ahead.ts";
 import type { Run } from "./run.ts";
 import type { Table } from "./table.ts";
 
-/** A cursor skips at most this many versions of a key row by row. Then it uses a binary search, as there may be millions. */
+/**
+ * To skip a key's versions, a cursor steps over at most this many rows before it switches to a binary search. A key may
+ * have millions of versions.
+ */
 const stepsMax = 8;
 
 /**
@@ -21,14 +24,17 @@ export class RunCursor implements Cursor {
   readonly #run: Run;
   readonly #sequence: number;
   /**
-   * The position: a part of the run (one of its files), a block of this file, and a row of the block (`#pointer.row`).
-   * Without a block the cursor is invalid.
+   * The cursor's position: file `#part` of the run, block `#blockNumber` of that file, and row `#pointer.row` of that
+   * block. `#block` is undefined while the cursor is invalid.
    */
   #part = -1;
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
-  /** The previously loaded block. It is cached because backward iteration often crosses a block boundary and steps back. */
+  /**
+   * The previously loaded block. It is cached because backward iteration often peeks into the preceding block and then
+   * returns.
+   */
   #last: { readonly part: number; readonly blockNumber: number; readonly block: RowBlock } | undefined;
   #key: Bytes | undefined;
   readonly #ahead: BlocksAhead;
@@ -186,8 +192,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Skips the versions of the current key that are newer than `#sequence`. If all of them are, the cursor stays where it
-   * was, and `isBlind` is true. Must start at the key's newest version or at a visible one.
+   * Skips the versions of the current key that are newer than `#sequence`. If all versions are too new, the cursor stays
+   * where it was, and `isBlind` is true. Must start at the key's newest version or at a visible one.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;
@@ -293,7 +299,7 @@ export class RunCursor implements Cursor {
     this.#table().load(this.#pointer, this.#block!, row);
   }
 
-  /** Makes a block the current one. Reads it only if it is not one of the last two blocks. */
+  /** Moves the cursor to a block. Reads the block unless it is the current or the previously visited one. */
   #enter(part: number, blockNumber: number): RowBlock {
     const [block, last] = [this.#block, this.#last];
     if (block !== undefined) {

@@ -31,8 +31,8 @@ export interface StoreEnv {
 }
 
 /**
- * Whether the folder contains a store. Throws CORRUPTION if there are runs without a MANIFEST, because these runs are
- * data and not leftovers.
+ * Whether the folder contains a store. Throws CORRUPTION if it has `.run` files but no MANIFEST: creating a new store
+ * there would delete those files and their data.
  */
 export function storeExists(disk: Disk, folder: string): boolean {
   if (disk.exists(manifestPath(folder))) return true;
@@ -59,7 +59,7 @@ export function createStore(disk: Disk, folder: string): void {
 
 /**
  * Keeps the table files of a store open for reads. The worker thread writes the files and MANIFEST; this class opens and
- * closes files as the worker reports changes. A file stays open until it has left MANIFEST and has no readers.
+ * closes files as the worker reports changes. A file stays open while MANIFEST lists it or a reader uses it.
  */
 export class RunFolder {
   readonly #tables: Tables;
@@ -72,11 +72,10 @@ export class RunFolder {
 
   /**
    * Opens all files of a store, and removes files that a crash has left over. Calls `unneeded` later with the number of
-   * each file that may be removed. Throws CORRUPTION or FORMAT, and then has removed nothing.
+   * each file that may be removed. If it throws CORRUPTION or FORMAT, no file was removed.
    *
-   * This call also syncs the folder. The process that used the store before may have died after it renamed the new
-   * MANIFEST and before it synced the folder. Then, without a sync here, a power cut could bring the older MANIFEST
-   * back, and data would be lost:
+   * Also syncs the folder, because the previous process may have died between renaming a new MANIFEST into place and
+   * syncing. Without this sync, a power cut could bring the older MANIFEST back and lose data in two ways:
    *
    * - The older MANIFEST may lack the newest run. The log entries with the same writes may already be deleted.
    * - This call may have removed runs that only the older MANIFEST names.
@@ -126,7 +125,7 @@ export class RunFolder {
     return bytes;
   }
 
-  /** Opens a new table file before MANIFEST lists it. If MANIFEST never does, `forget` or `replace` closes it. */
+  /** Opens a new table file before MANIFEST lists it. If the file is abandoned, `forget` or `replace` closes it. */
   prepare(file: TableFile): void {
     this.#openTable(file);
   }
@@ -141,8 +140,8 @@ export class RunFolder {
     for (const file of present.values()) if (!this.#open.has(file.number)) this.#openTable(file);
     this.#manifest = manifest;
     this.#runs = manifest.runs.map((state) => new Run(state, (number) => this.#tableOf(number)));
-    // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open for a later
-    // one.
+    // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open, because a
+    // later MANIFEST will list them.
     for (const { number } of before) {
       const table = this.#open.get(number);
       if (present.has(number) || table === undefined) continue;
@@ -211,8 +210,8 @@ function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (
 
 /**
  * Removes the files that a crash left in a store's folder. `LevelDB.open` does this, too, but on a full disk a starting
- * server needs the space earlier. Does nothing if there is no store. If the store is damaged, throws as `LevelDB.open`
- * does, and removes nothing.
+ * server needs their space before it opens the store. Does nothing if there is no store. If the store is damaged, throws
+ * as `LevelDB.open` does, and removes nothing.
  */
 export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (line: string) => void): void {
   if (!env.disk.exists(manifestPath(folder))) return;
@@ -228,8 +227,8 @@ export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (lin
 }
 
 /**
- * Removes the files of a store and no others. Removes MANIFEST last. Otherwise a crash could leave runs without a
- * MANIFEST, and `storeExists` would report them as damage.
+ * Removes a store's files, and leaves unrelated files alone. MANIFEST goes last, because otherwise a crash could leave
+ * runs without a MANIFEST, and `storeExists` would report them as damage.
  */
 export function removeStore(disk: Disk, folder: string): void {
   for (const name of disk.list(folder)) if (isRunName(name)) disk.remove(`${folder}/${name}`);

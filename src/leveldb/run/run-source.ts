@@ -19,7 +19,7 @@ export class RunSource implements RowSource {
   #blockNumber = 0;
   #block: RowBlock | undefined;
   readonly #ahead = new BlocksAhead();
-  /** Number of rows that were read in the present file. */
+  /** Number of rows read so far from the current file. */
   #rows = 0;
 
   constructor(parts: readonly RunPart[], open: (file: TableFile) => Table) {
@@ -62,7 +62,7 @@ export class RunSource implements RowSource {
     else this.#endPart(table);
   }
 
-  /** Closes the present file. */
+  /** Releases the file that is being read, and ends the iteration. */
   close(): void {
     this.#table?.release();
     this.#table = undefined;

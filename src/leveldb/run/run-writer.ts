@@ -42,7 +42,7 @@ export class RunWriter implements RowSink {
     this.#options = options;
   }
 
-  /** Size of the present file so far, in bytes. */
+  /** Current size of the file that is being written, in bytes. */
   get fileBytes(): number {
     return this.#writer?.bytes ?? 0;
   }
@@ -53,7 +53,7 @@ export class RunWriter implements RowSink {
     this.#writer.add(bytes, keyStart, keyEnd, recordEnd, sequence);
   }
 
-  /** Completes the present file, if there is one. */
+  /** Completes the file that is being written, if any. The next `add` starts a new file. */
   endFile(): void {
     if (this.#writer === undefined) return;
     const { sample, ...file } = this.#writer.finish();
@@ -67,7 +67,7 @@ export class RunWriter implements RowSink {
     this.#options.built(this.outputs.at(-1)!.file);
   }
 
-  /** Removes the present file, which is incomplete. */
+  /** Removes the unfinished file, if any. Completed files are kept. */
   abandon(): void {
     this.#writer?.abandon();
     this.#writer = undefined;

@@ -1,5 +1,5 @@
 /**
- * The footer is the last block of a run's file. It says what the file contains.
+ * The footer is the last block of a table file. It summarizes the file's content, in this format:
  *
  *     footer = magic[8] format:u16 rows:varint keys:varint dataBlocks:varint sequenceMin:varint sequenceMax:varint
  *              contentBytes:varint smallest:bytes largest:bytes chain:u32 sample
@@ -8,9 +8,10 @@
  *     chain  = CRC-32 of the checksums of all blocks before, in order, 4 bytes each, seeded with 0x72756e73
  *     sample = count:varint (hash:u32 bytes:varint)[count]
  *
- * `contentBytes` is the size of all keys and records. `chain` shows whether all blocks belong together: a valid block
- * could come from an older file with the same number. `sample` lists some keys with their sizes, to estimate how much
- * garbage the store has (key-sample.ts). The blocks of rows come first in a file, then filter, index and footer.
+ * `rows`, `keys` and `dataBlocks` are counts. `smallest` and `largest` are the first and the last key. `contentBytes` is
+ * the size of all keys and records. `chain` detects a block from an older file with the same number, which would pass
+ * its own checksum. `sample` lists some keys with their sizes, to estimate how much garbage the store has
+ * (key-sample.ts). The blocks of rows come first in a file, then filter, index and footer.
  *
  * Example: file 1 contains only the row of the example in block.ts. This is its footer, with the checksum of the block:
  *

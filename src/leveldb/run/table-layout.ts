@@ -7,7 +7,7 @@
  */
 export type Compression = "none" | "prefixes" | "zstd";
 
-/** Says how new files are written. A reader needs none of these settings. `LevelDBOptions` explains the fields. */
+/** Settings for writing table files. Reading does not depend on them. `LevelDBOptions` explains the fields. */
 export interface TableLayout {
   readonly blockBytes: number;
   readonly filterBitsPerKey: number;

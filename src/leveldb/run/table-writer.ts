@@ -84,8 +84,8 @@ export class TableWriter {
   }
 
   /**
-   * Completes the file, and returns its description for MANIFEST. The caller must add the size of the file (`bytes`).
-   * The content of the file is durable when the call returns. Requires at least one row.
+   * Completes the file, and returns its description for MANIFEST. The description lacks the file size (`bytes`), which
+   * the caller fills in. The content of the file is durable when the call returns. Requires at least one row.
    */
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");

@@ -157,8 +157,9 @@ export class Table {
   }
 
   /**
-   * Returns the block in which to search for (`key`, `sequence`). The first row at or after it is in this block, or
-   * starts the next one. A key outside the file's range gives the first or the last block. May overwrite `pointer`.
+   * Returns the block in which to search for (`key`, `sequence`). The first row at or after that position is in the
+   * returned block, or starts the next block. A key outside the file's range gives the first or the last block. May
+   * overwrite `pointer`.
    */
   blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer): number {
     if (compareBytes(key, this.file.smallest) < 0) return 0;

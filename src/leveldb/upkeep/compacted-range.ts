@@ -23,7 +23,7 @@ export interface CompactedRange {
 /** The worker's progress on one `compactRange` request. */
 export interface Compaction {
   readonly range: CompactedRange;
-  /** Number of runs when the compaction started. Newer runs are ignored, or steady writes could keep it from finishing. */
+  /** Number of runs when the compaction started. It ignores runs flushed later, so that it ends even under steady writes. */
   runs?: number;
   /** Whether the merge of the files inside `range` has been started. */
   hasMerge?: boolean;
@@ -77,7 +77,7 @@ export function divideRuns(
   return { outside, inside };
 }
 
-/** Makes one run of the two oldest runs, if their files do not overlap. Requires that no merge is under way. */
+/** Concatenates the two oldest runs into one, if their files do not overlap. Requires that no merge is under way. */
 export function joinOldest(runs: readonly RunState[]): readonly RunState[] {
   const [newer, older] = runs.slice(-2);
   if (newer === undefined || older === undefined) return runs;

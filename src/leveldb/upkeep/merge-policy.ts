@@ -42,7 +42,8 @@ const largestPart = 1 / 4;
  * 3. More than `runsMax` runs: merge the group with the fewest bytes that brings the count down to `runsMax`.
  *
  * Rules 1 and 3 wait for running merges, which may already solve the problem. Rule 2 rewrites a row about log8(S) times,
- * at worst log4(S), where S is the store's size in memtables. It sets no minimum size, so a tiny run cannot block it.
+ * at worst log4(S), where S is the store's size in memtables. Rule 2 sets no minimum run size, so a tiny run cannot
+ * prevent its neighbours from being merged.
  */
 export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRange | undefined {
   const isQuiet = runs.every((run) => !run.isMerging);
@@ -71,8 +72,8 @@ function freeRanges(runs: readonly RunSize[]): MergeRange[] {
 }
 
 /**
- * Finds the longest group of at least `mergeRunsMin` similarly sized runs (see `largestPart`) that starts at index
- * `from`. Returns its exclusive end; undefined if there is no such group.
+ * Finds the longest group of similarly sized runs (see `largestPart`) that starts at index `from`. Returns the index
+ * after its last run; undefined if no such group has at least `mergeRunsMin` runs.
  */
 function similarUntil(runs: readonly RunSize[], from: number, limit: number): number | undefined {
   let total = 0;

@@ -28,9 +28,9 @@ export interface MergeRules extends Retention {
    */
   readonly isBottom: boolean;
   /**
-   * The oldest sequence number at which the store can still be read. The merge drops versions that only reads of older
-   * states need. Infinity: the merge keeps only the newest version of each key. If `versioned` is undefined, the floor
-   * applies to all keys. Otherwise keys outside of this range keep only their newest version.
+   * The oldest sequence number at which the store can still be read. The merge drops versions that were overwritten at
+   * or before it; with Infinity, only the newest version of each key is kept. If the key range `versioned` is set, keys
+   * outside that range always keep only their newest version.
    */
   readonly historyFloor: number;
 }
@@ -82,8 +82,8 @@ interface OpenKey {
   /** The history floor for this key; Infinity if only the newest version is kept. */
   readonly floor: number;
   /**
-   * Each merge input may have counted only its own versions of the key. To get the totals, `below[n]` holds the version
-   * count and creation sequence number from all inputs older than input n.
+   * `below[n]` summarizes the key in all merge inputs older than input n: when it was created, and how many versions it
+   * had. This is needed because a record may count only the versions in its own input.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */
@@ -127,8 +127,8 @@ export class Merge {
   }
 
   /**
-   * Merges the versions of the next key, or more versions of the same key if `isBetweenKeys` is false. Returns how many
-   * there were. Throws DecodeError if a record is damaged. Requires that the merge is not done.
+   * Merges the versions of the next key, or more versions of the same key if `isBetweenKeys` is false. Returns the
+   * number of versions consumed. Throws DecodeError if a record is damaged. Requires that the merge is not done.
    */
   step(sink: RowSink): number {
     if (this.#open !== undefined) return this.#continueKey(sink, this.#open);

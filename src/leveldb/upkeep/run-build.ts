@@ -5,7 +5,7 @@ import type { RowSource } from "../run/row-stream.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Merge, type MergeRules } from "./merge.ts";
 
-/** `work` checks whether its time slice is over only after every this many keys, because reading the clock is slow. */
+/** Number of keys that `work` merges between checks of its deadline. Reading the clock for every key would be slow. */
 const keysPerLook = 128;
 /** Length of one time slice of a flush or merge, in ms. The worker handles new messages between slices. */
 const sliceMs = 4;
@@ -27,7 +27,7 @@ export interface RunBuildOptions extends RunWriterOptions {
 
 /**
  * Merges sources (memtables or runs) into the files of a new run. Each call of `work` takes only a few milliseconds.
- * The content of a complete file is durable; its name is not, until the folder is synced.
+ * Each completed file is synced to disk, but the caller must sync the folder to make the file's name durable.
  */
 export class RunBuild {
   readonly #env: WorkerEnv;

@@ -3,13 +3,14 @@ import { agedBytes } from "../run/aging.ts";
 import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.ts";
 
 /**
- * The footers of the files list about one key in 256 (the samples). With fewer samples than this, the estimate of the
- * garbage is too inexact to be used.
+ * Garbage is estimated from a sample of about one key in 256. With fewer sampled keys than this, that estimate is
+ * unreliable, and `hiddenAtWorst` is used instead.
  */
 const samplesMin = 16;
 /**
- * When a store has too much garbage, writes are throttled so that merges can catch up. This applies only to a store with at
- * least this many sampled keys (one in 256 is sampled), or `agedBytesToThrottleMin` bytes of obsolete versions.
+ * When a store has too much garbage, writes are throttled so that merges can catch up. Small stores are exempt:
+ * throttling requires at least this many sampled keys (one in 256 is sampled), or at least `agedBytesToThrottleMin`
+ * bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;

@@ -34,8 +34,8 @@ export type UpkeepOrder =
       readonly sequence: number;
       readonly applied: Applied;
       /**
-       * The oldest sequence number at which the store can still be read. The worker may drop versions that only reads
-       * of older states need.
+       * The oldest sequence number at which the store can still be read. The worker may drop versions that were
+       * overwritten at or before that number.
        */
       readonly historyFloor: number;
     }
@@ -43,7 +43,7 @@ export type UpkeepOrder =
   | { readonly kind: "remove"; readonly number: number }
   /** Merge all rows of the range into one run. The worker answers with "compacted". */
   | { readonly kind: "compact"; readonly range: CompactedRange }
-  /** Says whether the write load is low. While it is, the worker merges more eagerly to reclaim disk space. */
+  /** Says whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space. */
   | { readonly kind: "rest"; readonly isResting: boolean }
   | ({ readonly kind: "install" } & InstallOrder);
 
@@ -90,7 +90,7 @@ export type UpkeepReport =
       readonly work: UpkeepWork;
       /** Estimated size of all files divided by the size of the live data. At 1.5, a third of the bytes is garbage. */
       readonly spaceRatio: number;
-      /** Size of the data that the present merges still have to read, in bytes. */
+      /** Size of the data that the unfinished merges still have to read, in bytes. */
       readonly mergeDebtBytes: number;
     }
   | { readonly kind: "compacted" }

@@ -53,7 +53,8 @@ export class UpkeepThread {
   #install: Install | undefined;
   #installs = 0;
   /**
-   * Set when a flush has timed out without progress of the worker. `close` then waits only `hangingEndMs` for the worker.
+   * Whether a wait for the worker has timed out, which suggests a hung disk. If so, `close` waits only `hangingEndMs`
+   * for the worker to stop.
    */
   #isHanging = false;
   /** Number of reports from the worker so far. If it rises, the worker is making progress. */
@@ -133,7 +134,7 @@ export class UpkeepThread {
   }
 
   rest(isResting: boolean): void {
-    // Sending a message starts the worker thread. Avoid that for a store without runs, which has nothing to merge.
+    // The first message starts the worker thread. Do not start it if the store has no runs: there is nothing to merge.
     if (isResting === this.#isResting || (this.#thread === undefined && this.runs.runs.length === 0)) return;
     this.#isResting = isResting;
     this.#send({ kind: "rest", isResting });

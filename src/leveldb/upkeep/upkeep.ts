@@ -42,13 +42,13 @@ const keysPerStepMax = 1_000_000;
 /** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
 /**
- * With few writes, all runs are merged when the files take more than this many times the size of the live data. It is
- * lower than `spaceRatioBusy`, because merges then slow down few callers.
+ * With few writes, all runs are merged when the files take more than this many times the size of the live data. This
+ * threshold is lower than `spaceRatioBusy`, because a merge in a quiet store delays few writes.
  */
 const spaceRatioResting = 1.1;
 /**
- * Throttles writes while the store has too much garbage: after a flush, the next one waits until merges have processed this
- * many times the flushed bytes.
+ * While the store has too much garbage, merges must process this many bytes for each byte flushed before the next flush
+ * may start. This throttles writes.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -91,7 +91,7 @@ export class Upkeep implements WorkerService {
   #isShortOfSpace = false;
   /**
    * Number of bytes that merges must still read before the next flush begins. Writers wait for flushes, so this also
-   * slows down the writers. Otherwise they could add garbage faster than merges remove it.
+   * slows down the writers. Unthrottled writers could add garbage faster than merges remove it.
    */
   #mergeFirstBytes = 0;
   /** The `compactRange` request in progress. It waits for running merges to finish, and keeps new ones from starting. */
@@ -136,7 +136,9 @@ export class Upkeep implements WorkerService {
     return this.#hasFailed ? "idle" : pace;
   }
 
-  /** Stops all work. The next open removes files that are left over. */
+  /**
+   * Cancels the running flush, merge step and install. Files that they leave behind are removed when the store next opens.
+   */
   end(): void {
     this.#flush?.build.abandon();
     this.#flush = undefined;
@@ -182,8 +184,8 @@ export class Upkeep implements WorkerService {
   }
 
   /**
-   * Removes a file. If this fails, the worker only reports it, because the file harms no reader. The next open of
-   * the store tries again.
+   * Removes an obsolete table file. A failure is only logged: the file merely wastes space, and the removal is retried
+   * when the store next opens.
    */
   #remove(number: number): void {
     try {
@@ -244,8 +246,8 @@ export class Upkeep implements WorkerService {
   // ---- Merging runs (compaction) ----
 
   /**
-   * Whether a merge must go before the next flush, because there is too much garbage. Writers wait for the flush, so
-   * the garbage cannot grow without limit.
+   * Whether the next flush must wait for merge work, because the store has too much garbage. Delaying flushes slows down
+   * the writers, which keeps the garbage bounded.
    */
   #mustMergeFirst(): boolean {
     if (this.#mergeFirstBytes <= 0) return false;
@@ -309,8 +311,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: sources,
-      // Use the durable history floor from MANIFEST. A higher one that is not flushed yet would be rolled back by a
-      // crash, and reads would then need the dropped versions.
+      // Use the history floor that is saved in MANIFEST. If the merge used a higher, unsaved floor, a crash would
+      // restore the lower one, and reads could ask for versions that the merge has dropped.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
@@ -321,8 +323,8 @@ export class Upkeep implements WorkerService {
   }
 
   /**
-   * Registers a merge of the runs in `range`, if any, in the in-memory manifest. The next flush or merge step makes it
-   * durable.
+   * Registers a merge of the runs in `range`, if any, in the in-memory manifest. The next flush or merge step writes
+   * that manifest to disk.
    */
   #beginMerge(range: MergeRange | undefined): void {
     const { runs, merges } = this.#known;
@@ -373,8 +375,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // The next flush may be waiting for `#mergeFirstBytes` of merge work, so subtract what this step has done. `readBytes`
-    // omits partly read files, so use the bytes written if they are more.
+    // Subtract this step's work from the merge work that the next flush must wait for. `readBytes` counts only fully
+    // consumed input files and may be 0, so use the bytes written if that number is larger.
     this.#mergeFirstBytes -= Math.max(readBytes, bytesOf(outputs.map(({ file }) => file)));
     this.#work.mergeWrittenBytes += bytesOf(outputs.map(({ file }) => file));
     if (isDone) this.#work.merges++;
@@ -417,9 +419,8 @@ export class Upkeep implements WorkerService {
   }
 
   /**
-   * Whether merges work without pauses. Otherwise the worker pauses after every few milliseconds of a merge. Merges are
-   * urgent when there are so many runs that reads are slow, when there is too much garbage, or when a caller waits for
-   * `compactRange`.
+   * Whether merges run at full speed, instead of pausing every few milliseconds. They do when too many runs slow down
+   * reads, when there is too much garbage, or when a caller waits for `compactRange`.
    */
   get #isUrgent(): boolean {
     return (
@@ -557,7 +558,10 @@ export class Upkeep implements WorkerService {
   }
 }
 
-/** A merge sizes its output files so that a run has at most about this many. This limits the number of open files. */
+/**
+ * A merge sizes its output files so that the resulting run has at most about this many files. This limits the number of
+ * open files.
+ */
 const filesPerRun = 64;
 /** Number of merges that may be under way at once. */
 const mergesMax = 4;
