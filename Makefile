@@ -107,7 +107,7 @@ bench-leases: dist/kvraft ## Many leases, and many keys that expire at once: LEA
 bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
 	@$(BUN) test/bench/watch.ts
 
-bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=1000
+bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
 	@$(BUN) test/bench/locks.ts
 
 bench-operations: dist/kvraft ## What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES

@@ -1,7 +1,7 @@
 /**
  * `make bench-locks` measures locks on three nodes of the built binary. Figures are medians of the rounds.
  *
- * Options in the environment: ROUNDS [5]; LOCKS [1000], how often a round acquires each lock; USES [20000], how many other
+ * Options in the environment: ROUNDS [5]; LOCKS [500], how often a round acquires each lock; USES [20000], how many other
  * processes have acquired the much-used lock before.
  */
 import type { KVClient } from "../../src/client/kv-client.ts";
@@ -12,7 +12,7 @@ import { withCluster } from "./operations-cluster.ts";
 import { median, printRows } from "./store-report.ts";
 
 const rounds = Number(process.env["ROUNDS"] ?? 5);
-const locks = Number(process.env["LOCKS"] ?? 1000);
+const locks = Number(process.env["LOCKS"] ?? 500);
 const uses = Number(process.env["USES"] ?? 20_000);
 const contenders = 64;
 
