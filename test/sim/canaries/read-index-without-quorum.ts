@@ -7,7 +7,7 @@ export const canary: Canary = {
       file: "src/service/kv-service.ts",
       from: `    if (this.#isFull) return read.refused("ErrBusy", busyText);
     read.source.hold`,
-      to: `    if (read.key === undefined && driver.isReady) return read.index(driver.applied.index);
+      to: `    if (read.type === "index" && driver.isReady) return read.index(driver.applied.index);
     read.source.hold`,
     },
   ],
