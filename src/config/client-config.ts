@@ -8,9 +8,9 @@ import { readServers } from "./server-list.ts";
 import { Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
- * Reads the configuration of a client: `servers`, `timeout` (5s by default) and `clusterId`. The text may also be the
- * configuration of a server. Then only its `servers` are used, and the key `me` may be absent. Throws one KvraftError
- * (CONFIG) with all problems.
+ * Parses a client's configuration file: `servers`, `timeout` (5s by default) and `clusterId`. Also accepts a server's
+ * configuration file, even one without `me`, and takes only `servers` from it. Throws one KvraftError (CONFIG) that lists
+ * all problems.
  */
 export function parseClientConfig(text: string, fileName: string): ClientConfig {
   const problems = new Problems(fileName);

@@ -2,13 +2,13 @@ import type { Address } from "../lib/address.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
 export interface ListedServer extends Address {
-  /** The port to which the other members connect. Absent when they connect to `port`, as clients do. */
+  /** A separate port for connections from other cluster members. If absent, members connect to `port`, as clients do. */
   readonly peerPort?: number;
-  /** A name for people, such as `alpha`. Absent when the configuration gives none. */
+  /** An optional human-readable name for the server, such as `alpha`. */
   readonly name?: string;
 }
 
-/** Returns the address to which the other members connect. */
+/** Returns the address at which the given server is reached by its peers in the cluster. */
 export function peerAddressOf({ host, port, peerPort = port }: ListedServer): Address {
   return { host, port: peerPort };
 }
@@ -23,13 +23,13 @@ export interface ServerConfig {
    */
   readonly servers: readonly ListedServer[];
   /**
-   * The address on which the server listens: one address of the machine, or 0.0.0.0 or :: for all of them. Undefined
-   * when it is the same as the server's address in `servers`.
+   * The local address to listen on; 0.0.0.0 or :: means all interfaces. If undefined, the server listens on its own address
+   * from `servers`.
    */
   readonly listen?: Address;
   /**
-   * The address on which the server listens for the other members. Undefined when it is the same as the server's `host` and
-   * `peerPort` in `servers`, or when the server has no `peerPort`.
+   * The local address to listen on for connections from peers. Allowed only if this server has a `peerPort` in `servers`. If
+   * undefined, the server uses its `host` and `peerPort` from that list.
    */
   readonly peerListen?: Address;
   /** The data folder: an absolute path, or a path relative to the current folder. */
@@ -46,8 +46,8 @@ export interface ServerConfig {
 }
 
 /**
- * Invariant: tickMs <= heartbeatMs < electionMinMs < electionMaxMs. The next heartbeat of a leader must come before the
- * followers start an election.
+ * Raft's timing settings. Invariant: tickMs <= heartbeatMs < electionMinMs < electionMaxMs, so that a leader's next
+ * heartbeat is due before any follower starts an election.
  */
 export interface Timings {
   /** The length of one tick in milliseconds. The Raft algorithm (src/raft) counts time in ticks. */
@@ -55,8 +55,8 @@ export interface Timings {
   /** Milliseconds between two heartbeats of a leader. */
   readonly heartbeatMs: number;
   /**
-   * The shortest and the longest election timeout, in milliseconds. A follower starts an election when it has heard
-   * nothing from a leader for this timeout. Each timeout is a random time in this range.
+   * The range, in ms, from which each election timeout is drawn at random. A follower starts an election if it receives
+   * nothing from a leader for that long.
    */
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
@@ -68,8 +68,8 @@ export interface Timings {
 }
 
 /**
- * Invariant: a put with the largest key and value fits into each of `clientOutputBytes`, `clientBytes`, `segmentBytes`
- * and `uncommittedBytes`. Otherwise the server could never accept this put.
+ * A server's resource limits. `clientOutputBytes`, `clientBytes`, `segmentBytes` and `uncommittedBytes` must each be large
+ * enough for one put with a key and value of maximum size, or the server could never accept such a put.
  */
 export interface Limits {
   /** The maximum size of a key in bytes. */
@@ -84,27 +84,21 @@ export interface Limits {
   readonly requestsInFlight: number;
   /** The maximum bytes of replies buffered for one client that reads too slowly. Above it, the client is disconnected. */
   readonly clientOutputBytes: number;
-  /**
-   * The maximum memory for all clients together, in bytes. It holds incomplete requests, and replies that clients have
-   * not read yet.
-   */
+  /** The maximum bytes buffered for all clients together: partly received requests, and replies that are not read yet. */
   readonly clientBytes: number;
   /** The size in bytes at which the store flushes its memtable to a sorted file on disk. */
   readonly memtableBytes: number;
-  /**
-   * The size of a segment file of the Raft log, in bytes. When the next entries do not fit into it, a new segment
-   * begins.
-   */
+  /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */
   readonly segmentBytes: number;
-  /** How many of the newest Raft log entries compaction keeps, so that a lagging follower needs no snapshot. */
+  /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /** Log compaction may keep fewer than `logTailEntries` entries if the kept ones take at least this many bytes. */
+  /** A size cap for `logTailEntries`: fewer entries are enough if they already occupy this many bytes on disk. */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;
   /**
-   * The leader refuses new commands as busy while the commands that it has proposed, but not yet committed, take more
-   * than this many bytes together.
+   * Backpressure: the leader refuses new commands as busy while more than this many bytes of commands are proposed but not
+   * yet applied.
    */
   readonly uncommittedBytes: number;
 }
@@ -121,7 +115,7 @@ export interface History {
   readonly ageMs: number;
   /** The maximum total size of the keys and values in the history, in bytes. */
   readonly bytes: number;
-  /** Revisions younger than this many ms are kept, whatever the other limits say. Only tests change this value. */
+  /** Revisions younger than this many ms are kept regardless of `revisions`, `ageMs` and `bytes`. Only tests change it. */
   readonly leastMs: number;
 }
 

@@ -19,8 +19,8 @@ const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
 const clientVariables: readonly string[] = ["KVRAFT_ENDPOINTS", "KVRAFT_HISTFILE"];
 /**
- * Variables that `kvraft lock`, `elect` and `watch` pass to their child process. The child may be kvraft itself, so they
- * must not be reported as unknown settings.
+ * Environment variables that `kvraft lock`, `elect` and `watch` set for their child process. The child may be kvraft itself,
+ * which must not report these variables as unknown settings.
  */
 const passedVariables: readonly string[] = ["KEY", "FENCE", "LEASE", "TYPE", "REVISION"].map(
   (name) => prefix + name,
@@ -43,7 +43,7 @@ export class GivenSettings {
       if (name.startsWith(prefix) && text !== undefined && text !== "") this.#variables.set(name, text);
   }
 
-  /** Whether KVRAFT_SERVERS is set. Then a server needs no configuration file. */
+  /** Whether KVRAFT_SERVERS is set, which lets a server start without a configuration file. */
   get hasServers(): boolean {
     return this.#variables.has(variableOf("servers"));
   }
@@ -66,8 +66,8 @@ export class GivenSettings {
   }
 
   /**
-   * Returns the KVRAFT_ variables that belong to no setting. `near` is the variable that was probably meant. Call this
-   * after the whole configuration was read, because `find` collects the names of the settings.
+   * Returns the KVRAFT_* variables that match no setting, each with the name that was probably meant (`near`). Call only
+   * after reading the whole configuration: a name counts as valid only once `find` has looked it up.
    */
   unknown(): { readonly name: string; readonly near: string | undefined }[] {
     const known = [...this.#known];

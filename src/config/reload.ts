@@ -2,8 +2,8 @@ import type { History, Limits, ServerConfig } from "./config.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
 /**
- * The limits that can change while a server runs. Changes of all other limits take effect at the next start, because
- * data in memory or on disk already depends on them.
+ * The limits that a configuration reload applies at once. A limit not listed here needs a restart, because data in memory or
+ * on disk already depends on its value.
  */
 export const liveLimits = [
   "connections",

@@ -19,8 +19,8 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // A value from a flag or environment variable is a string, so convert it to a number. For such a value, `line` is the
-    // name of the flag or variable instead of a line number.
+    // Convert digits to a number only if they come from a flag or environment variable, whose values are always strings.
+    // `line` reveals the source: it holds the flag's or variable's name instead of a line number.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)
@@ -71,7 +71,7 @@ export function readClusterId(from: Mapping, key: string): string | undefined {
   );
 }
 
-/** Reads the path of a file or folder. A path that begins with ~ is refused, because no shell expands it here. */
+/** Reads a file or folder path. Rejects a leading `~`, because kvraft does not expand it to the home folder. */
 export function readPath(from: Mapping, key: string, otherwise: string): string | undefined {
   const isTilde = String(from.get(key)?.scalar).startsWith("~");
   const wanted = isTilde

@@ -23,9 +23,11 @@ import { formatDuration, formatSize } from "./units.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
- * Reads the configuration of a server from the text of its file and from flags and variables, which override the file.
- * `text` is undefined when there is no file. Throws one KvraftError (CONFIG) with all problems, each on a line
- * `file:line: key: found …; wanted …`. A setting that works but is probably a mistake gives a warning in the same form.
+ * Builds a server's configuration from its YAML file, overridden by flags and environment variables. `text` is the file's
+ * content, or undefined if there is no file.
+ *
+ * Throws one KvraftError (CONFIG) that lists all problems, each as `file:line: key: found …; wanted …`. Returns warnings in
+ * the same form for settings that are valid but probably mistakes.
  */
 export function parseServerConfig(
   text: string | undefined,
@@ -76,9 +78,10 @@ function isElsewhere(listen: Address | undefined, own: Address): listen is Addre
 }
 
 /**
- * Reads `peerListen`, the address on which this server listens for the other members. Records a problem when it is set
- * and the server has no `peerPort`, because the other members would then connect to `port`. `own` is this server's
- * entry in `servers`, or undefined when `servers` or `me` has a problem.
+ * Reads `peerListen`, the address on which this server listens for its peers. Reports an error if `peerListen` is set
+ * without a `peerPort`: peers learn the port from `peerPort`, so no peer would connect to the listener.
+ *
+ * `own` is this server's entry in `servers`, or undefined if `servers` or `me` is invalid.
  */
 function readPeerListen(file: Mapping, own: ListedServer | undefined): Address | undefined {
   const listen = readListen(file, "peerListen");
@@ -106,9 +109,7 @@ function unknownVariables(given: GivenSettings, problems: Problems): string[] {
 }
 
 const minuteMs = 60_000;
-/**
- * The highest possible `levelMax`. The level of a cluster (which commands and formats it may use) is stored in 16 bits.
- */
+/** The highest allowed value of the setting `levelMax`, because a cluster's feature level is stored in 16 bits. */
 const highestLevel = 65_535;
 const mebibyte = 1024 * 1024;
 
@@ -150,8 +151,8 @@ function readTimings(from: Mapping): Timings | undefined {
 }
 
 /**
- * Validates one duration setting against another: records an error unless `value` >= `bound` + `margin`. `key` and
- * `boundKey` are their names. The error points to where `key` is set, or else to `boundKey`.
+ * Records an error unless the duration `value` (setting `key`) exceeds `bound` (setting `boundKey`) by at least `margin`.
+ * The error cites the line that sets `key`, or the line of `boundKey` if `key` has its default.
  */
 function relate(
   from: Mapping,

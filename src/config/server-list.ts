@@ -6,9 +6,8 @@ import type { Located, Mapping } from "./yaml-mapping.ts";
 const wantedList = "a list of 1 to 15 servers, each with ip and port";
 
 /**
- * Reads the list `servers`, and records a problem for each wrong entry. In the result, `servers` is undefined when the
- * list is absent or has an entry that cannot be used. `count` is the number of all entries, or undefined when the list
- * is absent.
+ * Reads the setting `servers`, and records an error for each invalid entry. Returns the parsed `servers` (undefined if any
+ * entry cannot be parsed) and the `count` of entries, valid or not. Both are undefined if the list is missing.
  */
 export function readServers(from: Mapping): {
   servers: ListedServer[] | undefined;
@@ -34,7 +33,7 @@ export function readServers(from: Mapping): {
   return { servers: servers.length === items.length ? servers : undefined, count: items.length };
 }
 
-/** Records a problem when an earlier entry of the list has the same address or name. */
+/** Detects duplicates in `servers`: records an error if an earlier server already uses the address or name `text`. */
 function claim(
   from: Mapping,
   item: Located,

@@ -1,5 +1,5 @@
 /**
- * Durations and sizes as people write them.
+ * Parses and formats durations and sizes with units. The grammar, in which `?` marks an optional part:
  *
  *     duration := number ("ms" | "s" | "m" | "h" | "d")? without a unit: milliseconds
  *     size     := number ("B" | "KiB" | "MiB" | "GiB")?   without a unit: bytes
@@ -47,7 +47,7 @@ function parseQuantity(text: string, units: Map<string, number>, unitless: strin
   const factor = units.get(unit);
   if (digits === undefined || factor === undefined) return undefined;
   const quantity = Number(digits) * factor;
-  // Numbers such as 0.1 are not exact in binary. 4.1 * 1000 is a little less than 4100, but 4.1s must be 4100.
+  // Round away floating-point error, so that a decimal fraction such as `1.001s` gives exactly 1001 ms.
   const whole = Math.round(quantity);
   return Math.abs(quantity - whole) < 1e-6 && Number.isSafeInteger(whole) ? whole : undefined;
 }

@@ -19,12 +19,12 @@ import { suggest } from "./suggest.ts";
 export type Place = number | string;
 
 /**
- * Used in place of a line number when there is no configuration file. Errors about a key then name its environment
+ * Stands in for a line number when there is no configuration file. It makes an error message cite the setting's environment
  * variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
 
-/** Collects the problems of a configuration, so that one error can name them all. */
+/** Collects the mistakes found in a configuration, so that one error can list them all. */
 export class Problems {
   readonly fileName: string;
   readonly #found: { line: Place; text: string }[] = [];
@@ -51,8 +51,8 @@ export class Problems {
   }
 
   /**
-   * Throws one KvraftError (CONFIG) if there are problems. Its message has one line for each problem. The problems of
-   * the file come first, ordered by line number.
+   * If any problems were recorded, throws one KvraftError (CONFIG) with a line for each. Problems in the file are sorted by
+   * line number, and come before those in flags and variables.
    */
   throwIfAny(): void {
     if (this.#found.length === 0) return;
@@ -72,7 +72,7 @@ export interface Located {
   /** The value as error messages show it. */
   readonly shown: string;
   readonly line: Place;
-  /** The path from the top of the file: `servers[1].port`. */
+  /** The setting's full path, such as `servers[1].port`. */
   readonly key: string;
   readonly node: Node | null;
   /**
@@ -97,8 +97,8 @@ export function parseMapping(
     const source = { anchored: new Map(), lines, problems, merged: new Map(), given, place: noFile };
     return new Mapping(source, undefined, "", noFile);
   }
-  // `uniqueKeys: false` turns off the library's search for duplicate keys. `Mapping` finds them itself, because its message
-  // also names the line of the key's first occurrence.
+  // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
+  // includes the line where the key first occurred.
   const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
   for (const error of [...document.errors, ...document.warnings])
     problems.addText(lines.linePos(error.pos[0]).line, `not valid YAML: ${error.message}`);
@@ -180,8 +180,8 @@ export class Mapping {
   }
 
   /**
-   * Returns the nested mapping under `key`, or an empty one if the key is absent. A value of another type is recorded in
-   * `problems`, and gives an empty mapping, too.
+   * Returns the nested mapping under `key`, or an empty one if the key is absent. If the value is not a mapping, adds an
+   * error to `problems` and returns an empty mapping.
    */
   mapping(key: string): Mapping {
     const located = this.#ofFile(key);
@@ -256,10 +256,7 @@ export class Mapping {
     for (const node of merged) this.#merge(node);
   }
 
-  /**
-   * Adds the keys of another mapping, as the YAML line `<<: *anchor` demands. Keys that this mapping already has keep
-   * their values.
-   */
+  /** Implements the YAML merge key (`<<: *anchor`): copies the keys that this mapping lacks from the mapping `node`. */
   #merge(node: Node | null): void {
     const located = locate(this.#source, node, this.pathOf("<<"), lineOf(this.#source, node, this.line));
     const { merged } = this.#source;
@@ -299,8 +296,8 @@ interface Source {
 }
 
 /**
- * Returns all YAML nodes that have an anchor, by the name of the anchor. Visits the document only once. The YAML
- * library would visit it again for each alias.
+ * Indexes the document's YAML nodes by anchor name (`&name`), in one pass. Resolving aliases through the YAML library
+ * instead would walk the document once per alias.
  */
 function anchoredNodes(document: Document): Map<string, Node[]> {
   const anchored = new Map<string, Node[]>();
@@ -321,8 +318,8 @@ function locate(source: Source, node: Node | null, key: string, lineOfKey: Place
 }
 
 /**
- * Returns the node that the alias (`*name`) stands for. Returns the alias itself when there is no earlier anchor with this
- * name, or when the alias is inside its own anchor. Validation then reports the unresolved alias as an error.
+ * Returns the YAML node that an alias (`*name`) refers to. If the anchor is not defined earlier, or the reference is
+ * circular, returns the alias itself, which validation later reports as an error.
  */
 function resolve(source: Source, alias: Alias): Node {
   const at = alias.range?.[0] ?? 0;

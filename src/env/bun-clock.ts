@@ -1,15 +1,9 @@
 import type { Clock, Timer } from "./clock.ts";
 
-/**
- * The longest time (ms) that `setTimeout` supports, about 24 days. With a longer time it would call the function at
- * once.
- */
+/** The longest delay (ms) that `setTimeout` supports, about 24 days. A timer with a longer delay would fire at once. */
 const timerMsMax = 2 ** 31 - 1;
 
-/**
- * The real clock. A running timer keeps the process alive, so code that starts a timer must cancel it when it no
- * longer needs it.
- */
+/** The real clock. A pending timer keeps the process alive, so cancel timers that are no longer needed. */
 export class BunClock implements Clock {
   monotonicMs(): number {
     return performance.now();

@@ -17,8 +17,8 @@ const openFlags = {
 export class BunDisk implements Disk {
   createFolder(path: string): void {
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true }));
-    // Sync the parent folder even if the folder exists already: the process that created it may have crashed before the
-    // sync. Skip this if this user cannot read the parent folder, because another user has then prepared the folder.
+    // Sync the parent even if `path` already existed: its creator may have crashed before syncing. The exception is an
+    // existing folder in an unreadable parent, which cannot be synced and was presumably set up by another user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -40,8 +40,7 @@ export class BunDisk implements Disk {
   }
 
   exists(path: string): boolean {
-    // Do not use `existsSync`. It also returns false when this user lacks permission, and a folder with data would then
-    // seem to be empty.
+    // Avoid `existsSync`: it returns false on a permission error, which would make a folder with data look empty.
     return attempt("look at", path, () => {
       try {
         return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -68,8 +67,7 @@ export class BunDisk implements Disk {
     const descriptor = attempt(action, path, () => fs.openSync(path, openFlags[mode], 0o644));
     if (mode === "read") return new BunFile(path, descriptor, undefined);
     try {
-      // Open the descriptor for durable writes now. The file may be renamed before the first durable write, and `path`
-      // would then be wrong.
+      // Open the O_DSYNC descriptor now instead of on first use, because a rename may make `path` invalid in the meantime.
       const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
       const durable = attempt(action, path, () => fs.openSync(path, flags));
       return new BunFile(path, descriptor, durable);
@@ -159,8 +157,8 @@ class BunFile implements DiskFile {
   beginSync(done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#writesUnderWay++;
-    // The kernel reports a writeback error only once per descriptor. Use `#durable` here, so that this call cannot consume
-    // an error that a concurrent `sync()` on `#descriptor` must see.
+    // Prefer the descriptor `#durable`. The kernel reports a writeback error only once per descriptor, so syncing
+    // `#descriptor` here could hide an error from a concurrent `sync()`, which uses that descriptor.
     fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
       this.#writeEnded();
       done(error ? failure("sync", this.#path, error) : undefined);
@@ -172,8 +170,7 @@ class BunFile implements DiskFile {
     assert(this.#durable !== undefined, "a file that is written was opened for writing");
     const descriptor = this.#durable;
     this.#writesUnderWay++;
-    // The system may write only a part of the bytes, for example because the disk is full. Then this writes the
-    // rest, until all bytes are written or an error occurs.
+    // A write may be partial, for example on a full disk. Keep writing until all bytes are written or an error occurs.
     const writeRest = (from: number): void => {
       fs.write(descriptor, bytes, from, bytes.length - from, offset + from, (error, count) => {
         if (error === null && from + count < bytes.length && count > 0) return writeRest(from + count);
@@ -193,8 +190,8 @@ class BunFile implements DiskFile {
   }
 
   /**
-   * Called when an asynchronous write or sync finishes. After the last one, completes a pending `close`. Closing earlier
-   * could let the kernel reuse the descriptor's number, and the write would go to another file.
+   * Called when an asynchronous write or sync finishes. Performs a deferred `close` once none is in flight. If the file were
+   * closed earlier, the kernel could reuse its descriptor number, and a pending write would go to the wrong file.
    */
   #writeEnded(): void {
     this.#writesUnderWay--;

@@ -13,8 +13,8 @@ import { type DialRuntime, TcpDial } from "./tcp-dial.ts";
  * TCP through Bun. Both sides allow half-open connections, so that one side can end its stream and still receive
  * replies.
  *
- * There is no `error` handler on purpose. Bun would pass the exceptions of our other handlers to it, but such an
- * exception is a bug and must end the process.
+ * The sockets deliberately have no `error` callback. Bun would use it to catch exceptions thrown by callbacks such as
+ * `data`, but those are bugs and must crash the process.
  *
  * If this side ends its stream first, the handler gets no `ended`. It gets only `closed`, after the other side has
  * ended its stream, too.
@@ -73,14 +73,11 @@ function rawSocketOf(
 }
 
 /**
- * Returns the error code when this machine has no route to the host, else undefined.
+ * Returns an error code if this machine has no route to `address`, otherwise undefined. Needed because Bun reports a missing
+ * TCP route as ECONNREFUSED. The check connects a UDP socket, which sends nothing but fails without a route.
  *
- * Bun reports ECONNREFUSED also when there is no route. So this check connects a UDP socket: this sends nothing, but fails
- * without a route.
- *
- * A dead host on the local network passes this check. That is harmless: the kernel takes three seconds to fail such a
- * connection, and kvraft times out earlier. `address` must not be a name, because Bun would look up a name on the event
- * loop.
+ * A dead host on the local network is not detected, but kvraft's connect timeout fires before the kernel reports such a host
+ * (three seconds). `address` must be an IP address, because Bun would block the event loop to resolve a name.
  */
 async function noRouteTo(address: string, port: number): Promise<string | undefined> {
   try {

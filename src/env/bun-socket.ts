@@ -46,8 +46,8 @@ export class BunSocket implements Socket {
     this.#isInside = true;
     const count = this.#raw.write(bytes, from, to - from);
     this.#isInside = false;
-    // A failed write means that the connection is broken. Bun does not report this while the socket is paused, so
-    // resume it.
+    // A failed write means that the connection is broken. Resume the socket, because Bun fires no close event while a socket
+    // is paused.
     if (count < 0 && !this.#isLost) {
       this.#isLost = true;
       this.#raw.resume();

@@ -44,12 +44,12 @@ const placeCount = 4;
 const endMsMax = 10_000;
 /** The `nice` value of a worker. It gives the worker a lower priority than the event loop. */
 const workerNice = 5;
-/** A worker sleeps between two steps of non-urgent work, to leave CPU time for clients. This caps the sleep, in ms. */
+/** The longest sleep (ms) between two steps of a worker's non-urgent work. Sleeping leaves CPU time for clients. */
 const restMsMax = 50;
 
 /**
- * A worker posts a message first, and then increments a shared message counter. If `wait` runs between these two steps, it
- * sleeps for this many ms instead of spinning.
+ * How long (ms) `wait` sleeps, instead of spinning, when a worker has posted a message but has not yet incremented the
+ * shared message counter.
  */
 const countedMs = 0.1;
 /** A worker forces a garbage collection each time it has worked for this many ms. One collection takes a few ms. */
@@ -180,12 +180,12 @@ export function serveWorker(make: MakeWorkerService): void {
 }
 
 /**
- * Lowers the priority of this thread, so that a busy machine serves clients first. Only Linux has a priority for each
- * thread; elsewhere the call would change the whole process.
+ * Lowers this worker thread's priority, so that a busy machine serves clients first. Does so only on Linux: on other
+ * systems, `setPriority` would affect the whole process.
  */
 function lowerPriority(): void {
   if (process.platform !== "linux") return;
-  // If this fails, the worker works with the normal priority.
+  // Ignore a failure: the worker simply keeps its normal priority.
   try {
     setPriority(workerNice);
   } catch {}
@@ -252,8 +252,8 @@ class Server {
   }
 
   /**
-   * Collects garbage after each `collectEveryMs` of work. The bytes that a worker reads and writes lie outside of the
-   * JavaScript heap. Without this call, they would take hundreds of MB before the collector runs.
+   * Forces a garbage collection after every `collectEveryMs` of work. A worker's I/O buffers lie outside the JavaScript
+   * heap, so hundreds of MB would pile up before the collector ran by itself.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;

@@ -5,10 +5,7 @@ export interface Timer {
 
 /** Tells the time and starts timers. */
 export interface Clock {
-  /**
-   * Returns the milliseconds since some moment in the past. This time never jumps back. Do not compare it with the time
-   * of another process, which counts from another moment.
-   */
+  /** Returns a time in ms that never goes backwards. Its origin is arbitrary, so do not compare values across processes. */
   monotonicMs(): number;
   /**
    * Returns the whole milliseconds since 1970. This time may jump, so it is only used as a time stamp for people and

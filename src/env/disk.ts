@@ -1,11 +1,10 @@
 import type { Bytes } from "../lib/bytes.ts";
 
 /**
- * Files and folders. A crash may undo a write that was not synced, completely or in part. Until the folder of a file is
- * synced, a crash may also undo the creation, the new name or the removal of the file.
+ * The file system interface. A crash may undo all or part of an unsynced write. It may also undo creating, renaming or
+ * deleting a file, until the file's folder is synced.
  *
- * Every failure is a KvraftError with the code IO_ERROR, NO_SPACE or NOT_FOUND, and its message names the action and
- * the path.
+ * Every failure is a KvraftError (IO_ERROR, NO_SPACE or NOT_FOUND) whose message names the action and the path.
  */
 export interface Disk {
   /**
@@ -33,8 +32,8 @@ export interface Disk {
   /** Makes all new names, renames and removals in this folder durable. */
   syncFolder(path: string): void;
   /**
-   * Locks a file until `release` or the end of the process. Returns undefined when another owner holds the lock. Throws
-   * when a lock would have no effect: this user may not write the file, the path is a link, or the disk is read-only.
+   * Locks a file until `release` is called or the process exits. Returns undefined if the file is already locked. Throws if
+   * the file cannot be locked reliably: it is not writable, is a link, or lies on a read-only disk.
    */
   lock(path: string): DiskLock | undefined;
 }

@@ -13,12 +13,15 @@ export interface EmbeddedEnv extends Pick<Env, "clock" | "disk" | "tables" | "wo
   absolute(path: string): string;
 }
 
-/** The table cache shared by all embedded stores that set no `openFilesMax`, because descriptors are limited per process. */
+/**
+ * The cache of open table files for all embedded stores that set no `openFilesMax`. They share one cache because the limit
+ * on file descriptors applies to the whole process.
+ */
 let sharedTables: SqliteTables | undefined;
 
 /**
- * Returns the real clock, disk and threads. `workerProgram` is the file that a worker runs. A store that the program
- * does not close does not keep the process alive.
+ * Returns the real clock, disk and threads for an embedded store. `workerProgram` is the script that worker threads run. The
+ * threads do not keep the process alive, even if the store is never closed.
  */
 export function embeddedEnv(workerProgram: URL, openFilesMax?: number): EmbeddedEnv {
   const disk = new ClaimingDisk();

@@ -4,7 +4,7 @@ export function codeOf(error: unknown): string | undefined {
   return typeof error.code === "string" ? error.code : undefined;
 }
 
-/** Returns the reason for the end of a connection, for messages. `error` is undefined after an orderly end. */
+/** Describes why a connection closed, for log and error messages. `error` is undefined after a clean close. */
 export function whyClosed(error: Error | undefined): string {
   if (error === undefined) return "the connection is closed";
   const code = codeOf(error);

@@ -2,8 +2,8 @@
  * Locks a file for one process. The lock is an SQLite transaction (`begin exclusive`) on the file. The operating system
  * releases the lock when the process ends, also after a crash.
  *
- * If this user may not write the file, SQLite opens it as read-only. Then `begin exclusive` succeeds but locks nothing.
- * So this code checks the file first. Afterwards it tests the lock: a second connection must be refused.
+ * Without write permission, SQLite opens a file read-only, and `begin exclusive` succeeds without locking anything. To catch
+ * this, `lockFile` checks the file before locking, and afterwards verifies that a second connection is refused.
  */
 import { Database } from "bun:sqlite";
 import * as fs from "node:fs";
@@ -12,8 +12,8 @@ import type { DiskLock } from "./disk.ts";
 import { kindOf } from "./file-kind.ts";
 
 /**
- * The locks that this process holds. The set keeps a reference to each database. Without one, Bun would close the
- * database and so release the lock.
+ * The SQLite connections that hold this process's file locks. They are referenced here because garbage collection would
+ * otherwise close them and release the locks.
  */
 const heldLocks = new Set<Database>();
 
@@ -87,8 +87,8 @@ function excludesOthers(path: string): boolean {
 }
 
 /**
- * Throws when the path is not an empty, ordinary file. A link is refused, because someone could change it, and two
- * servers would then lock two different files.
+ * Throws unless the lock file is an empty regular file. A symbolic link is rejected because it could be redirected, letting
+ * two servers lock different files for the same folder.
  */
 function checkKind(path: string, found: fs.Stats): void {
   if (found.isFile()) {

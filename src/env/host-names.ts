@@ -33,8 +33,8 @@ export class HostNames {
   readonly #clock: Clock;
   readonly #start: (host: string) => Lookup;
   /**
-   * The last known addresses of each host name, and its running lookup. The map stays small, because only the
-   * configuration and the lists of members contain names.
+   * The cached addresses and pending lookup for each host name. Needs no eviction, because names come only from the
+   * configuration and the cluster's member lists.
    */
   readonly #names = new Map<string, Name>();
   #lookupCount = 0;
@@ -45,8 +45,8 @@ export class HostNames {
   }
 
   /**
-   * Looks up a name, and calls `done` once with the result, during this call or later. After `cancel`, `done` does not
-   * run. It also never runs if the resolver does not answer.
+   * Resolves `host`, and calls `done` at most once with the result, possibly before returning. `done` is not called after
+   * `cancel`. There is no timeout: for an uncached name, `done` waits as long as the resolver does.
    */
   lookUp(host: string, done: LookupDone): { cancel(): void } {
     if (host.toLowerCase() === "localhost") {
@@ -72,7 +72,7 @@ export class HostNames {
       cancel: () => {
         name.waiting.delete(tell);
         timer?.cancel();
-        // A lookup without a waiting caller must not keep the process alive.
+        // Cancel the DNS lookup when its last caller has left, so that it does not keep the process alive.
         if (name.waiting.size === 0) this.#cancelLookup(name);
       },
     };

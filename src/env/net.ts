@@ -7,7 +7,7 @@ export const keepAliveMs = 15_000;
 export interface SocketHandler {
   /** Called with received bytes. The buffer is not reused, so the handler may keep it without copying. */
   data(bytes: Bytes): void;
-  /** The socket accepts bytes again, after a `write` that did not take all bytes. */
+  /** Called after a partial `write`, once the socket can accept more bytes. */
   drain(): void;
   /** The other side has ended its stream and sends nothing more. It may still read. */
   ended(): void;
@@ -27,8 +27,8 @@ export interface Socket {
   /** Half-closes the connection: sends FIN after all written bytes. The other side may continue to send. */
   shutdown(): void;
   /**
-   * Stops reading until `resume`. Soon the buffers are full, and the other side cannot send any more. Bytes that were
-   * already read may still arrive, but the handler's `ended` callback is delayed until `resume`.
+   * Stops reading until `resume`, so that TCP backpressure eventually blocks the sender. The handler may still get `data`
+   * for bytes that were already read, but gets no `ended` until `resume`.
    */
   pause?(): void;
   resume?(): void;
@@ -37,7 +37,7 @@ export interface Socket {
 }
 
 export interface Acceptor {
-  /** The port of the listener. For the requested port 0 this is the port that the system chose. */
+  /** The port being listened on. If port 0 was requested, this is the port that the system chose. */
   readonly port: number;
   /** Accepts no more connections. Existing connections stay open. */
   close(): void;
@@ -61,8 +61,8 @@ export interface Net extends Dialer {
 /** Opens outgoing connections. Unlike `Net`, it cannot listen, which clients do not need. */
 export interface Dialer {
   /**
-   * Connects to an address. Later calls `opened` or `failed` once, but nothing after `cancel`. Only the time limit of
-   * the operating system applies, so callers need their own.
+   * Starts to connect, and later calls either `opened` or `failed`, unless `cancel` is called first. Has no timeout except
+   * the operating system's, so callers should set their own.
    */
   connect(
     host: string,

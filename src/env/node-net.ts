@@ -29,7 +29,7 @@ export class NodeNet implements Dialer {
  */
 const running = new Map<string, Lookup["addresses"]>();
 
-/** Resolves `host` with the system resolver, so that the client finds the same addresses as the application around it. */
+/** Resolves `host` with the system resolver, so that the client library gets the same addresses as its host application. */
 function askSystem(host: string): Lookup {
   const addresses =
     running.get(host) ??

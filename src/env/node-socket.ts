@@ -32,7 +32,7 @@ export class NodeSocket implements Socket {
     this.#handler = handler;
     let failure: Error | undefined;
     raw.on("data", (chunk: Buffer) => {
-      // Pass a plain Uint8Array, as on Bun. Handlers may expect `slice` to copy, which it does not on a Buffer.
+      // Pass a plain Uint8Array, as on Bun. Handlers may expect `slice` to copy, but a Buffer's `slice` returns a view.
       if (!raw.destroyed) handler.data(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     });
     raw.on("end", () => {

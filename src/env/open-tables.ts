@@ -19,7 +19,7 @@ export class OpenTables {
     this.#max = max;
   }
 
-  /** Closes files if necessary, so that one more file can be opened. */
+  /** Closes the least recently used table files, if necessary, so that one more can be opened within the limit. */
   makeRoom(): void {
     while (this.#tables.size >= this.#max) this.#close(this.#oldest());
   }
@@ -64,14 +64,14 @@ export class OpenTables {
 
 /** The largest number of table files that one thread keeps open. LevelDB has the same default. */
 const openTablesMax = 1000;
-/** File descriptors reserved for connections and other files. Table files get a share of the remaining ones. */
+/** How many file descriptors are set aside for connections and non-table files before table files get their share. */
 const otherDescriptors = 152;
 const openTablesMin = 8;
 
 /**
- * Returns how many table files one thread may keep open. `descriptorsMax` is the largest number of files and
- * connections of the process. Two threads read tables: the event loop, and the worker of the store during a merge. Each
- * may use about a sixth of the descriptors, and most of the others are for connections.
+ * Returns how many table files one thread may keep open, given the process's file descriptor limit. Two threads read tables:
+ * the main thread and the store's worker. Each gets about a sixth of the limit, which leaves most descriptors for network
+ * connections.
  */
 export function openTablesMaxOf(descriptorsMax: number | undefined): number {
   if (descriptorsMax === undefined) return openTablesMax;

@@ -25,7 +25,7 @@ export class Prng {
     return sum;
   }
 
-  /** Returns a whole number of [min, max], both included. All numbers are equally likely. */
+  /** Returns a uniformly distributed integer from `min` to `max`, inclusive. */
   int(min: number, max: number): number {
     const span = max - min + 1;
     const limit = Math.floor(0x1_0000_0000 / span) * span;

@@ -7,7 +7,7 @@ import { kindOf } from "./file-kind.ts";
 /** An open file whose path a user has given. */
 export interface GivenFile {
   readonly descriptor: number;
-  /** The length in bytes when the file was opened; 0 for a pipe of the shell (`<(command)`). */
+  /** The file's size in bytes when it was opened. 0 for a pipe from shell process substitution, `<(command)`. */
   readonly bytes: number;
 }
 
@@ -36,8 +36,8 @@ export function readGivenFile(path: string, bytesMax: number): Bytes | undefined
  * Opens a file whose path a user has given. Returns undefined when the file does not exist. Throws a KvraftError
  * (IO_ERROR) for all other problems.
  *
- * A read from a named pipe could wait for ever, and some devices never end. So this opens only ordinary files and the
- * files that the shell has opened (`<(command)`).
+ * Accepts only regular files and pipes that the shell has already opened, as in `<(command)`. Reading a named pipe or a
+ * device might never finish.
  */
 export function openGivenFile(path: string): GivenFile | undefined {
   try {

@@ -2,9 +2,8 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { Disk } from "./disk.ts";
 
 /**
- * Replaces a small file. After a crash at any time the file has its complete old content or its complete new content.
- * The new content is durable when this returns. An interrupted call leaves `<name>.new`, and the next call replaces
- * this file.
+ * Atomically replaces a small file: a crash leaves either the old or the new content. The new content is durable on return.
+ * A crash may leave the temporary file `<name>.new` behind, which the next call replaces.
  */
 export function replaceFile(disk: Disk, folder: string, name: string, content: Bytes): void {
   const path = `${folder}/${name}`;

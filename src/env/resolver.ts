@@ -14,12 +14,11 @@ export interface Lookup {
 }
 
 /**
- * Looks up the addresses of a name: first in /etc/hosts, then with the resolvers of /etc/resolv.conf. Both files are read
- * each time.
+ * Resolves a host name: first in /etc/hosts, then with the DNS servers in /etc/resolv.conf. Neither file is cached.
  *
- * It avoids getaddrinfo, which would occupy a thread of the pool that also writes files. The pool has one thread for each
- * processor, so a few hanging lookups could stop every sync. The disadvantage: other sources in nsswitch.conf, such as
- * mDNS, are not used.
+ * Avoids getaddrinfo, which runs in the same thread pool as file writes. That pool has one thread per processor, so a few
+ * hanging lookups could block all disk syncs. The drawback is that further sources in nsswitch.conf, such as mDNS, are
+ * ignored.
  */
 export function lookUpAddresses(host: string): Lookup {
   const resolver = new DnsResolver({ timeout: answerMsMax, tries: attemptsMax });
@@ -48,8 +47,8 @@ export function hostsOf(file: string, host: string): string[] {
 }
 
 /**
- * Returns the names to look up for a host, in the order of resolv.conf(5). Example: with `search a.org`, the host `db`
- * gives `db.a.org` and `db`, and the host `db.b` gives `db.b` and `db.b.a.org`.
+ * Returns the DNS names to try for `host`, in order, using the search domains in `file` (the text of resolv.conf). Example:
+ * with `search a.org`, the host `db` gives `db.a.org` and `db`, and the host `db.b` gives `db.b` and `db.b.a.org`.
  */
 export function namesToAsk(file: string, host: string): string[] {
   const search = [...file.matchAll(/^(?:search|domain)[ \t]+(.*)$/gm)].at(-1)?.[1]?.trim() ?? "";
@@ -60,7 +59,7 @@ export function namesToAsk(file: string, host: string): string[] {
   return dots >= dotsMin ? [host, ...inDomains] : [...inDomains, host];
 }
 
-/** Looks up IPv4 and IPv6 addresses. One kind is enough, because some resolvers never answer for the other kind. */
+/** Queries IPv4 and IPv6 addresses in parallel. Succeeds if either query does, because some DNS servers answer only one. */
 function ask(resolver: DnsResolver, name: string): Promise<readonly string[]> {
   return new Promise((resolve, reject) => {
     const found: string[] = [];

@@ -44,14 +44,14 @@ const laterSchema = [
 /** "KVBK". Tools such as `file` use this number to recognise a backup. */
 const applicationId = 0x4b56_424b;
 /**
- * The size of a page of the file in bytes. SQLite stores a row in one piece if the row takes at most a quarter of a
- * page. So with this size it divides only rows of more than about 4 KB.
+ * The SQLite page size of a backup, in bytes. A row larger than a quarter of a page spills onto overflow pages, so this size
+ * keeps rows of up to about 4 KB in one piece.
  */
 const pageBytes = 16_384;
 const cacheKib = 2048;
 /**
- * SQLite waits up to 100 ms for a lock. Without a wait, several processes that ask at the same moment could refuse
- * each other, and none of them would get the lock.
+ * Makes SQLite wait up to 100 ms for a lock. Without the wait, processes that try to lock a file simultaneously could all
+ * fail.
  */
 const lockPatience = "PRAGMA busy_timeout=100";
 /**
@@ -64,8 +64,8 @@ const pauseMsMax = 20;
 const syncEveryBytes = 4 * 1024 * 1024;
 
 /**
- * Writes a backup as FILE.part. When the backup is complete and durable, the file gets its final name. An existing
- * file with this name is never replaced. After a call has thrown an exception, only `abandon` may follow.
+ * Writes a backup to FILE.part, and moves it to FILE once it is complete and synced. Never overwrites an existing FILE. If a
+ * method throws, the only call allowed afterwards is `abandon`.
  */
 export class SqliteBackupWriter {
   readonly #path: string;
@@ -161,8 +161,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Creates and locks the backup's `.part` file. Returns false after losing a race with another process. The caller should
-   * then retry, because that process may only have been cleaning up an interrupted backup.
+   * Creates and locks the backup's `.part` file. Returns false if another process got to the file first. Retry in that case:
+   * the other process may only have been cleaning up after an interrupted backup.
    */
   #tryToBegin(): boolean {
     checkNewFile(this.#path);
@@ -188,8 +188,8 @@ export class SqliteBackupWriter {
     database.run(lockPatience);
     database.run(`PRAGMA page_size=${pageBytes}`);
     database.run(`PRAGMA cache_size=-${cacheKib}`);
-    // Keep the journal in memory. A journal on disk would stay behind after a crash. In memory it takes no space,
-    // because it holds only the old content of pages, and a new file has none.
+    // Keep SQLite's journal in memory, so that a crash leaves no journal file behind. This costs nothing, because a new file
+    // has no old pages to save.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("PRAGMA synchronous=OFF");
     // Keep the lock after the commit, until the file has its final name.
@@ -203,8 +203,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Whether the file at `#partPath` is still the file that this object has created. Another process that starts at the same
-   * moment may remove the file before it is locked, because it looks like a leftover of an interrupted backup.
+   * Whether `#partPath` still names the file that this writer created. Until the file is locked, a concurrent backup may
+   * mistake it for an abandoned one and delete it.
    */
   get #isPartHere(): boolean {
     return isAt(this.#partPath, this.#descriptor!);
@@ -228,8 +228,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Closes the database first and the descriptor last. When a process closes any descriptor of a file, the system
-   * drops all locks of the process on this file.
+   * Closes the SQLite connection before `#descriptor`. The reverse order would release SQLite's lock too early, because
+   * closing any descriptor of a file drops all locks that the process holds on that file.
    */
   #close(): void {
     const [database, insert, descriptor] = [this.#database, this.#insert, this.#descriptor];
@@ -292,8 +292,8 @@ export class SqliteBackupReader {
   }
 
   /**
-   * Checks that the file has exactly the tables of a backup. A file from elsewhere could contain an SQL view
-   * instead of a table, and to read the view could take for ever.
+   * Checks that the file has exactly the SQL tables of a backup. A crafted file could replace a table with a view whose
+   * query never finishes.
    */
   #checkSchema(): void {
     const found = this.#attempt(() => {
@@ -362,7 +362,7 @@ export class SqliteBackupReader {
   }
 }
 
-/** Returns the status of a path, or undefined when nothing exists there. Does not follow a link. */
+/** Returns the `lstat` result for `path`, or undefined if nothing exists there. */
 function statusOf(path: string): fs.Stats | undefined {
   try {
     return fs.lstatSync(path, { throwIfNoEntry: false });
@@ -393,9 +393,9 @@ function makePart(path: string): number | undefined {
  * Removes a FILE.part that an interrupted backup left. Throws EXISTS when the file is not an unfinished backup, and LOCKED
  * when another process writes it.
  *
- * Only the process that has locked the file removes it. Otherwise two processes could both find the file unlocked, and the
- * slower one would remove the new FILE.part of the faster one. SQLite cannot lock a file whose content is not a database.
- * Such a file is only truncated, so that the next attempt can lock and remove it.
+ * Locks the file before deleting it. Otherwise two processes could both decide to delete it, and the slower one would delete
+ * the FILE.part that the faster one has just created. A file too damaged for SQLite to lock is truncated instead, so that
+ * the next attempt can lock and delete it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -411,7 +411,7 @@ function removeLeftPart(path: string, status: fs.Stats): void {
     // Delete `path` only if it is still the locked file. Another process may have created a new one there.
     else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
-    // If another process has removed the file meanwhile, ignore the errors of SQLite and of the disk. Throw all others.
+    // Ignore an SQLite or disk error if another process has deleted the file meanwhile. Always rethrow a KvraftError.
     if (isAt(path, descriptor) || error instanceof KvraftError) throw error;
   } finally {
     database?.close(true);
@@ -463,8 +463,8 @@ function isAt(path: string, descriptor: number): boolean {
 }
 
 /**
- * Returns whether the file is an unfinished backup. Its header then contains `applicationId`. A file that is empty
- * or begins with zeros counts as one, too, because a crash may have prevented the write of the header.
+ * Returns whether a `.part` file was written by a kvraft backup, which puts `applicationId` in the header. Also true if the
+ * file is empty or begins with zeros, because the backup may have crashed before writing the header.
  */
 function isPart(descriptor: number): boolean {
   const head = Buffer.alloc(sqliteHeaderBytes);

@@ -1,18 +1,18 @@
 /**
- * Reads the blocks of a table file without SQLite. The file is an SQLite database, and SQLite's tools can read it. It never
- * changes, and has one table, whose rows were inserted in order. So this reader needs only a small part of SQLite's format
- * (https://sqlite.org/fileformat.html). A read is one system call, without any SQL.
+ * Reads blocks from a table file by parsing SQLite's file format directly, so that a read is one system call and no SQL. The
+ * file is immutable and has one SQL table, with a row per block. It consists of 4096-byte pages, numbered from 1. The reader
+ * needs only this part of the format (https://sqlite.org/fileformat.html), with fields written as name:type:
  *
- *     file     = page[4096]                 the first page has number 1
- *     page 1   = header[100], the row of sqlite_schema that describes the table
- *     page 2   = the root of the table: an inner page or a leaf
- *     inner    = 5, unused[2], cells u16, unused[3], last child u32, offset u16[cells]      cell: child u32, last row varint
- *     leaf     = 13, unused[2], cells u16, unused[3], offset u16[cells]
- *     cell     = payload length varint, row varint, payload, [page u32 with the rest of the payload]
- *     payload  = header length varint, type varint of `number`, type varint of `bytes`, bytes
+ *     page 1    = the 100-byte file header, and the schema
+ *     page 2    = the root of the B-tree: inner | leaf
+ *     inner     = 0x05 unused:u8[2] cellCount:u16 unused:u8[3] lastChild:u32 cellOffsets:u16[cellCount]
+ *     leaf      = 0x0D unused:u8[2] cellCount:u16 unused:u8[3] cellOffsets:u16[cellCount]
+ *     innerCell = child:u32 lastRow:varint                 `child` and `lastChild` are page numbers
+ *     leafCell  = payloadLength:varint row:varint payload [overflowPage:u32]
+ *     payload   = headerLength:varint columnTypes:varint[2], then the block's bytes
  *
- * Numbers are big endian, and begin with the highest bits. All functions throw DecodeError when the file is damaged. They
- * do not check the content of blocks, which have checksums of their own.
+ * `lastRow` is the highest row number under `child`. `overflowPage` is present only if the payload continues on another
+ * page. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { Bytes } from "../lib/bytes.ts";
@@ -74,7 +74,7 @@ export class SqliteBlocks {
     }
   }
 
-  /** Returns the block `number` and the blocks after it: at least one block, and at most `most`. */
+  /** Returns between 1 and `most` consecutive blocks, starting with block `number`. */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[] {
     const leaf = this.#leafOf(number);
     const [leaves, lastBlocks] = [this.#leaves, this.#lastBlocks];
@@ -234,9 +234,7 @@ interface Leaves {
   readonly lastBlocks: number[];
 }
 
-/**
- * Stands for "no upper limit" on the block numbers in the rightmost page of a B-tree level. SQLite stores no limit for it.
- */
+/** A placeholder for the last block number under the rightmost page of a B-tree level, which SQLite does not store. */
 const noLastBlock = 0xffff_ffff;
 
 /** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */

@@ -34,7 +34,7 @@ const syncEveryBytes = 4 * 1024 * 1024;
 const collectEveryBytes = 32 * 1024 * 1024;
 let uncollectedBytes = 0;
 
-/** Keeps the files of the key-value store (the tables) as SQLite files. Each thread has its own object. */
+/** Implements `Tables` with one SQLite file for each of the store's table files. Each thread has its own instance. */
 export class SqliteTables implements Tables {
   readonly #open: OpenTables;
 
@@ -81,8 +81,8 @@ function isOutOfDescriptors(error: unknown): boolean {
 }
 
 /**
- * Builds a file in one transaction. When SQLite's cache is full, SQLite writes pages before the end of the transaction.
- * So a large file needs little memory.
+ * Builds a table file in one SQLite transaction. Even a large file needs little memory, because SQLite spills pages to disk
+ * whenever its cache is full.
  */
 class SqliteTableBuilder implements TableBuilder {
   readonly #path: string;
@@ -134,8 +134,7 @@ class SqliteTableBuilder implements TableBuilder {
   }
 
   abandon(): void {
-    // An unfinished file is useless and takes space on a disk that may be full. If the removal fails here, the next
-    // open of the store removes the file.
+    // Delete the unfinished file to free its disk space. Ignore errors: the store deletes such files when it next opens.
     try {
       this.#closeDatabase();
       this.#closeDescriptor();
@@ -186,10 +185,7 @@ class SqliteTable implements Table, Closable {
   lastUse = 0;
   readonly #path: string;
   readonly #open: OpenTables;
-  /**
-   * Undefined while the file is closed. `OpenTables` closes it when another table needs its descriptor, and the next
-   * read opens it again.
-   */
+  /** The open file, or undefined while it is closed. `OpenTables` may close it to free a descriptor; a read reopens it. */
   #file: SqliteBlocks | undefined;
 
   constructor(path: string, open: OpenTables) {

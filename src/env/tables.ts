@@ -1,9 +1,8 @@
 import type { Bytes } from "../lib/bytes.ts";
 
 /**
- * Files of numbered blocks that never change after they are complete. The store keeps its runs (sorted keys with their
- * values) in such files, and it checks the content of the blocks itself. Failures are KvraftErrors (IO_ERROR, NO_SPACE,
- * CORRUPTION).
+ * Creates and opens table files: immutable files of numbered blocks, in which the store keeps its sorted data. Verifying a
+ * block's content is left to the store. Failures are KvraftErrors (IO_ERROR, NO_SPACE, CORRUPTION).
  */
 export interface Tables {
   /** Starts to build a new table file. An unfinished file at the same path is replaced. */
@@ -33,8 +32,8 @@ export function blockBytesIn(fileBytes: number): number {
 }
 
 /**
- * Writes a new table file, block by block. The name of the file is durable only after `Disk.syncFolder`. After a call has
- * thrown an exception, only `abandon` may follow.
+ * Writes a new table file, block by block. The file's name is durable only after `Disk.syncFolder`. If a method throws, the
+ * only call allowed afterwards is `abandon`.
  */
 export interface TableBuilder {
   /** Adds the next block. The first block has the number 0. The caller may change the bytes after the call. */
@@ -59,8 +58,8 @@ export interface Table {
    */
   block(number: number): Bytes;
   /**
-   * Returns the block `number` and the blocks after it: at least one block, and at most `most`. It is faster to read
-   * several blocks together. They may share memory, so a kept block can keep all of them in memory.
+   * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
+   * blocks may share a buffer, so holding on to one can keep all in memory.
    *
    * `memoryFor` supplies the buffer to read into. By default a new one is allocated.
    */

@@ -34,8 +34,8 @@ export interface DialRuntime {
  * One attempt to connect to a host. It looks up the name, tries the addresses one after the other, and keeps the
  * first connection that opens.
  *
- * The attempt uses node:net on Bun, too, because an attempt of Bun.connect cannot be cancelled: it would hold a
- * descriptor for two minutes when the host does not answer.
+ * It uses node:net even on Bun, because `Bun.connect` cannot be cancelled and would hold a descriptor for two minutes if the
+ * host does not answer.
  */
 export class TcpDial {
   readonly #runtime: DialRuntime;
@@ -125,7 +125,7 @@ export class TcpDial {
   }
 
   /**
-   * Calls `failed` in a later turn of the event loop, so that an exception in it (a bug) is uncaught and ends the process.
+   * Calls `failed` in a later turn of the event loop. If `failed` throws (a bug), nothing there can swallow the exception.
    */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {

@@ -9,7 +9,7 @@ export interface WorkerEnv {
   monotonicMs(): number;
 }
 
-/** The service that runs in a worker. It receives messages, and works in slices of a few milliseconds between them. */
+/** The code that runs in a worker thread. It alternates between handling messages and working for a few milliseconds. */
 export interface WorkerService {
   receive(message: unknown): void;
   /**
@@ -50,11 +50,10 @@ export interface WorkerThread {
    */
   wait(ms: number): void;
   /**
-   * Ends the worker after it has received all messages, even if it still has work. No message of the worker is
-   * received afterwards.
+   * Stops the worker once it has received all posted messages, even if it has work left. `receive` is not called afterwards.
    *
-   * Waits for at most `msMax` milliseconds; the default is enough for a slow disk. Returns false when the worker did
-   * not end in this time, because its disk hangs. Then the worker may still write.
+   * Blocks for at most `msMax` ms; the default allows for a slow disk. Returns false on timeout, for example if the disk
+   * hangs. A worker that timed out is still running and may still write to files.
    */
   end(msMax?: number): boolean;
 }

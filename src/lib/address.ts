@@ -1,5 +1,5 @@
 /**
- * The place where a server listens. As text:
+ * A server's network address. Its text form has this grammar:
  *
  *     address := host ":" port | "[" ipv6 "]" ":" port
  *     port    := 1 to 65535 in decimal digits
@@ -13,8 +13,8 @@ export interface Address {
 }
 
 /**
- * Parses an address. Returns undefined when the text is not an address. Does not look up the host. All spellings of
- * one host give the same result.
+ * Parses `host:port`, or returns undefined if the text is invalid. Normalizes the host with `canonicalHost`, but does no DNS
+ * lookup.
  */
 export function parseAddress(text: string): Address | undefined {
   const bracketed = /^\[([^\]]*)\]:(\d{1,5})$/.exec(text);
@@ -33,7 +33,7 @@ export function parseFindableAddress(text: string): Address | undefined {
 }
 
 /**
- * Splits a list of servers into the texts of its addresses, which `parseAddress` can check.
+ * Splits a comma-separated server list into address strings, without validating them. The list has this grammar:
  *
  *     servers := list | "kvraft://" list ["/"]
  *     list    := address ("," address)*
@@ -50,7 +50,7 @@ export function formatAddress(address: Address): string {
   return address.host.includes(":") ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
 
-/** Returns the texts of several addresses, separated by spaces. */
+/** Formats the addresses as a space-separated list. */
 export function formatAddresses(addresses: readonly Address[]): string {
   return addresses.map(formatAddress).join(" ");
 }
@@ -95,8 +95,8 @@ export function isPort(port: number): boolean {
 /**
  * Returns whether the text is a host name: labels of letters, digits, `-` and `_`.
  *
- * If the last label is a number, also a hexadecimal one, operating systems read the whole text as an IPv4 address.
- * Such a text must be a plain IPv4 address. So 127.0.0.256, 0, 0x0 and 0177.1 are refused.
+ * If the last label is a decimal or hexadecimal number, operating systems read the whole text as an IPv4 address. Such a
+ * text is accepted only in standard dotted-decimal form, so 127.0.0.256, 0, 0x0 and 0177.1 are rejected.
  */
 function isHostName(text: string): boolean {
   if (/(^|\.)(\d+|0x[\da-f]*)\.?$/i.test(text)) return isIpv4(text);
@@ -141,9 +141,8 @@ function ipv4Groups(text: string): [number, number] {
 }
 
 /**
- * Returns the text of an IPv6 address. `::` replaces the longest sequence of two or more zero groups, or the first of
- * several such sequences. Example: `1:0:0:2:0:0:0:3` becomes `1:0:0:2::3`. An IPv4-mapped address ends with the IPv4
- * address, as in `::ffff:10.0.0.1`.
+ * Formats an IPv6 address. `::` replaces the longest run of two or more zero groups; on a tie, the first run. Example:
+ * `1:0:0:2:0:0:0:3` becomes `1:0:0:2::3`. An IPv4-mapped address is written as in `::ffff:10.0.0.1`.
  */
 function formatIpv6(groups: readonly number[]): string {
   if (groups.slice(0, 5).every((group) => group === 0) && groups[5] === 0xffff) {

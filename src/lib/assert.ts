@@ -7,8 +7,8 @@ export class AssertionError extends Error {
 }
 
 /**
- * Throws an AssertionError when the condition is false, also in the released binary. A member that stops can be
- * replaced, but a member with wrong data harms the cluster.
+ * Throws an AssertionError if the condition is false. Assertions stay enabled in release builds, because a crashed server
+ * does less harm than one that continues with wrong data.
  */
 export function assert(condition: boolean, why: string): asserts condition {
   if (!condition) throw new AssertionError(why);

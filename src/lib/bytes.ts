@@ -7,15 +7,12 @@ const encoder = new TextEncoder();
 const lenientDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/**
- * Compares two byte strings as memcmp does. If one is the beginning of the other, the shorter one comes first. All
- * keys in kvraft have this order.
- */
+/** Compares two byte strings as memcmp does; a prefix sorts before the longer string. kvraft sorts all keys this way. */
 export function compareBytes(a: Bytes, b: Bytes): number {
   return Buffer.compare(a, b);
 }
 
-/** Compares source[start, end) with other bytes, as `compareBytes` does. Avoids allocating a `subarray`. */
+/** Like `compareBytes`, with source[start, end) as the first operand. Avoids allocating a `subarray`. */
 export function compareRange(source: Bytes, start: number, end: number, other: Bytes): number {
   const limit = Math.min(end - start, other.length);
   for (let at = 0; at < limit; at++) {
@@ -79,8 +76,8 @@ export function copyBytes(bytes: Bytes): Bytes {
 }
 
 /**
- * Makes `bytes`, a view into `chunk`, cheap to keep for a long time. Returns a copy if the view would keep alive a chunk of
- * over 1 KiB and over twice its size; otherwise returns `bytes` itself.
+ * Prevents a small view (`bytes`) from keeping its large buffer (`chunk`) in memory. Returns a copy of `bytes` if `chunk` is
+ * over 1 KiB and more than twice as long as `bytes`. Otherwise returns `bytes` itself.
  *
  * The caller passes `chunk` because reading `bytes.buffer` allocates an object, which is slower than most copies.
  */

@@ -58,7 +58,7 @@ export class ByteWriter {
     return this.#bytes;
   }
 
-  /** Forgets everything that was written after the first `length` bytes. */
+  /** Truncates the written bytes to `length`. */
   shorten(length: number): void {
     assert(length <= this.#length, "a writer is only shortened");
     this.#length = length;
@@ -73,9 +73,7 @@ export class ByteWriter {
     return this.#bytes.subarray(offset, this.#length);
   }
 
-  /**
-   * Returns the written bytes and gives their memory to the caller. The writer starts again with a new, empty buffer.
-   */
+  /** Returns the written bytes, which the caller now owns. The writer continues with a new, empty buffer. */
   take(): Bytes {
     const taken = this.view();
     this.#bytes = new Uint8Array(256);

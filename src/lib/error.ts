@@ -36,8 +36,8 @@ export type ErrorCode =
   | "PROTOCOL";
 
 /**
- * A failure that the environment caused, such as a full disk. A bug throws an AssertionError instead. A result that
- * callers expect, such as a key that does not exist, is a return value and no error.
+ * A failure that the environment caused, such as a full disk. A bug throws an AssertionError instead. Expected outcomes,
+ * such as a missing key, are returned instead of thrown.
  */
 export class KvraftError extends Error {
   override readonly name = "KvraftError";

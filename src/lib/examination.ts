@@ -11,7 +11,7 @@ export interface Finding {
   readonly offset?: number;
   /** The number of the damaged block in the file. */
   readonly block?: number;
-  /** The number of the last block, if several blocks in a row are damaged. Then `block` is the first one. */
+  /** For a range of damaged blocks, the number of the last one. The range starts at `block`. */
   readonly lastBlock?: number;
   /** The key of the damaged record in printable form: quoted text, or hexadecimal with the prefix `0x`. */
   readonly key?: string;

@@ -1,4 +1,4 @@
-/** The fields that each item of a list must have. Only the list may change them. */
+/** The links that every item in a `LinkedList` must have. Only the list may change them. */
 export interface Linked<Item> {
   previous: Item | undefined;
   next: Item | undefined;

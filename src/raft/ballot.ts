@@ -1,7 +1,7 @@
 import { isQuorum, isRefused } from "./quorum.ts";
 import type { Configuration, NodeId, RequestVote } from "./types.ts";
 
-/** Tallies the votes in one election of this node. Ignores non-voters, and every answer of a voter after its first. */
+/** Tallies the votes that this node receives in one election. Counts only voters, and only the first reply from each. */
 export class Ballot {
   readonly #votes = new Map<NodeId, boolean>();
 
@@ -20,8 +20,8 @@ export class Ballot {
  * Breaks the tie between two pre-candidates whose logs end with the same entry: returns true if `own` has the higher id.
  * `own` then refuses its pre-vote to `other`. Returns false if the logs end differently.
  *
- * This avoids a split vote when several followers campaign at once. The caller applies it only just after its own campaign
- * began, so that a node that cannot win does not block the others.
+ * This avoids a split vote when several followers campaign at once. The caller uses this tie-break only just after starting
+ * its pre-vote. Otherwise a node with a high id that cannot win would block the other pre-candidates forever.
  */
 export function hasPriority(
   own: Pick<RequestVote, "from" | "last">,

@@ -9,15 +9,15 @@ interface LoggedConfiguration {
 }
 
 /**
- * The configurations that may still be in force: the newest committed one, and all later ones in the log. The node uses
- * the last one as soon as its entry is in the log, committed or not (paper 6). If a new leader replaces that entry, the
- * node uses the configuration before it again.
+ * Tracks the cluster's membership: the newest committed configuration, and all uncommitted ones after it in the log. A
+ * configuration takes effect as soon as it is appended (paper 6). If a new leader overwrites an uncommitted configuration,
+ * the node rolls back to the previous one.
  */
 export class Configurations {
   /** The configurations, oldest first. Only the first one is known to be committed. */
   readonly #stack: LoggedConfiguration[];
 
-  /** `index` is the index of the last applied entry. `configuration` was in force after that entry. */
+  /** Starts with `configuration`, the cluster's membership as of the last applied entry. `index` is that entry's index. */
   constructor(index: Index, configuration: Configuration) {
     this.#stack = [{ index, configuration }];
   }
@@ -32,11 +32,10 @@ export class Configurations {
   }
 
   /**
-   * Returns whether the node is a voter in at least one configuration that may still be in force.
+   * Returns whether node `id` may campaign: it must be a voter in the newest committed configuration or in a later one.
    *
-   * Example: a new configuration removes one of two voters, and so far only the removed voter has it in its log. The
-   * other voter has an older log and cannot win an election. So the removed one must lead until the configuration is
-   * committed (thesis 4.2.2).
+   * Example: A and B are the voters, and only A has the log entry that removes A. B cannot win an election, because its log
+   * is behind. So A must be allowed to lead until its own removal is committed (thesis 4.2.2).
    */
   mayLead(id: NodeId): boolean {
     return this.#stack.some(({ configuration }) => isVoter(configuration, id));
@@ -47,7 +46,7 @@ export class Configurations {
     this.#stack.push({ index, configuration });
   }
 
-  /** Drops the configurations of all entries from index `from` on, because the log has dropped these entries. */
+  /** Call when the log is truncated. Forgets the configurations at log index `from` and later. */
   truncate(from: Index): void {
     assert(from > this.#stack[0]!.index, "a committed configuration is never replaced");
     while (this.#stack[this.#stack.length - 1]!.index >= from) this.#stack.pop();

@@ -16,7 +16,7 @@ type Answer = Pick<AppendEntriesReply, "accepted" | "index" | "hint">;
 export class Follower {
   readonly #log: RaftLog;
   readonly #onAppended: (entries: readonly Entry[]) => void;
-  /** The last log index that this node has accepted from a leader, and that leader's term. May not be durable yet. */
+  /** The last log index accepted from a leader, and that leader's term. The entries may not be on disk yet. */
   #accepted: EntryId = { term: 0, index: 0 };
 
   /**
@@ -61,14 +61,14 @@ export class Follower {
    * undefined if this node lacks entries up to `start`, and so needs the snapshot. Otherwise returns an acceptance.
    */
   installSnapshot({ start, term }: InstallSnapshot): Answer | undefined {
-    // The leader has compacted its log up to `start`, and it compacts only committed entries.
+    // `start` must be committed, because the leader compacts only committed entries out of its log.
     if (this.#log.has(start)) this.#log.commitTo(start.index);
     const index = this.#log.commit;
     return index < start.index ? undefined : acceptance(index, term);
   }
 }
 
-/** Returns a successful AppendEntries answer: this node's log matches that of the leader of `term` up to `index`. */
+/** Builds a successful AppendEntries reply, which says that this node's log matches the leader's up to `index`. */
 export function acceptance(index: Index, term: Term): Answer {
   return { accepted: true, index, hint: { index, term } };
 }

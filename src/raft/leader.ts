@@ -22,7 +22,7 @@ export interface LeaderOptions {
   readonly log: RaftLog;
   /** The maximum bytes of entry data in one AppendEntries message. A single larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /** For each follower, the leader stops sending entries while this many bytes are sent but not acknowledged. */
+  /** Flow control: the leader sends a follower no more entries while this many sent bytes are unacknowledged. */
   readonly windowBytesMax: number;
   /**
    * The retry interval for an unanswered snapshot offer or probe. A probe is an AppendEntries message that searches for the
@@ -55,10 +55,7 @@ export class Leader {
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
-  /**
-   * Creates the leadership of a new term. Must be called before the no-op entry of this term is appended to the log,
-   * because `#firstIndex` becomes the index after the last entry.
-   */
+  /** Construct this before appending the new term's no-op entry: the next free log index is recorded as the term's first. */
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#firstIndex = options.log.lastIndex + 1;
@@ -69,7 +66,7 @@ export class Leader {
     return this.#progress;
   }
 
-  /** The sequence number that heartbeats currently carry. A read is confirmed when a quorum echoes it (read-rounds.ts). */
+  /** The sequence number in current heartbeats. A quorum must echo this number to confirm reads (read-rounds.ts). */
   get readContext(): number {
     return this.#reads.context;
   }
@@ -82,8 +79,7 @@ export class Leader {
   }
 
   /**
-   * Whether a transfer of the leadership is under way. Meanwhile this node refuses proposals, because the next leader
-   * would have to receive the new entries first.
+   * Whether a leadership transfer is in progress. The leader refuses proposals during it, so that the target can catch up.
    */
   get isTransferring(): boolean {
     return this.#transfer !== undefined;
@@ -115,9 +111,9 @@ export class Leader {
   }
 
   /**
-   * Asks another voter to campaign at once, so that the cluster does not wait for an election timeout. A leader that is
-   * no longer a voter calls this before it steps down. The chosen voter has acknowledged the most entries, but may lack
-   * some.
+   * Asks another voter to campaign at once, so that the cluster does not wait for an election timeout. A leader that is no
+   * longer a voter calls this before it steps down. Picks the responsive voter that has acknowledged the most entries,
+   * without waiting for it to catch up.
    */
   resign(): void {
     const to = this.#mostAdvanced();
@@ -138,9 +134,9 @@ export class Leader {
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
     for (const [to, { match }] of this.#progress) {
-      // A follower takes a `commit` beyond the end of its log as proof that its disk has lost entries. To avoid a false
-      // alarm, cap `commit` at what the follower has acknowledged (`match`). Send 0 until an entry of this term is
-      // committed, because only that proves that a quorum shares this leader's log.
+      // Cap `commit` at what the follower has acknowledged (`match`). A follower that receives a `commit` beyond the end of
+      // its log concludes that its disk has lost entries. Send 0 until an entry of this term is committed, which proves that
+      // a quorum shares this leader's log.
       const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
       this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
     }
@@ -175,8 +171,8 @@ export class Leader {
   }
 
   /**
-   * Commits all entries up to the last one that a quorum has on disk, if that entry is of this term (paper 5.3, 5.4.2).
-   * Returns whether the commit index moved.
+   * Advances the commit index to the newest entry that a quorum has on disk, but only if that entry is from the current term
+   * (paper 5.3, 5.4.2). Returns whether the commit index moved.
    */
   maybeCommit(): boolean {
     const { configuration, log, id, term } = this.#options;
@@ -283,7 +279,7 @@ export class Leader {
     return this.#progress.has(id) && isVoter(this.#options.configuration(), id);
   }
 
-  /** Returns the voter with the longest matching log among the voters that answered lately. */
+  /** Picks a successor for this leader: of the voters that replied recently, the one that acknowledged the most entries. */
   #mostAdvanced(): NodeId | undefined {
     let best: NodeId | undefined;
     let bestMatch = -1;

@@ -1,9 +1,8 @@
 import { isFromLeader, type Message, type NodeId, type Term } from "./types.ts";
 
 /**
- * Returns the answer to a message of an older term, or undefined if the message needs none. The answer contains this
- * node's newer term, so that an old leader steps down and an old candidate stops its campaign. `envelope` contains the
- * sender, the receiver and the term of the answer.
+ * Returns the reply to a message from an outdated term, or undefined if no reply is needed. The reply carries this node's
+ * newer term, which makes a stale leader or candidate step down. `envelope` holds the reply's `from`, `to` and `term`.
  */
 export function answerToLowerTerm(
   message: Message,

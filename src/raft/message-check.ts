@@ -31,8 +31,8 @@ const twoHistories =
   'save the better history with "kvraft snapshot save FILE --data-dir FOLDER", and restore it into empty folders';
 
 /**
- * A message may raise this node's term by at most this number, so that one forged message cannot use up all terms. No
- * correct message needs a larger step: with an election every 300 ms, the term grows by this number in 58 days.
+ * The most by which one message may raise this node's term. Without a limit, a forged message could jump to `termMax` and
+ * make further elections impossible. A real cluster would need 58 days of elections, one every 300 ms, to get this far.
  */
 const termStepMax = 2 ** 24;
 
@@ -59,8 +59,8 @@ export function problemOf(message: Message, receiver: Receiver): string | undefi
 }
 
 /**
- * Returns an error text if these entries would replace entries that must stay in this log. Otherwise returns undefined. Two
- * kinds of entries must stay:
+ * Returns an error text if the AppendEntries message would overwrite a protected entry, otherwise undefined. These entries
+ * are protected:
  *
  * - committed entries (paper 5.4.3)
  * - entries that this node has accepted in this term, because the leader of a term only appends (paper 5.3)
@@ -80,10 +80,10 @@ function problemOfEntries({ entries, term }: AppendEntries, receiver: Receiver):
 }
 
 /**
- * Returns an error text if this log ends before the commit index of a heartbeat. Otherwise returns undefined.
+ * Returns an error text if a heartbeat's `commit` lies beyond the end of this node's log, otherwise undefined.
  *
- * A leader sends in its heartbeats only an index that this node has acknowledged. So if this log ends before that index,
- * either the sender is not the leader, or the disk of this node has lost synced entries.
+ * A leader caps `commit` at the last index that this node has acknowledged. A shorter log therefore means that the sender is
+ * not the leader, or that this node's disk has lost synced entries.
  */
 function problemOfCommit(commit: Index, log: RaftLog): string | undefined {
   if (commit <= log.lastIndex) return undefined;

@@ -1,6 +1,6 @@
 import type { Message } from "./types.ts";
 
-/** Holds the messages that this node will send. Some can be sent now. The others must wait until a write is durable. */
+/** Queues outgoing Raft messages. A message is either ready to send, or held until a given log write is durable. */
 export class Outbox {
   #ready: Message[] = [];
   #held: { readonly writeId: number; readonly message: Message }[] = [];
@@ -24,7 +24,7 @@ export class Outbox {
     return taken;
   }
 
-  /** Call when log write `writeId` is durable. Removes and returns the messages held for it or earlier writes, in order. */
+  /** Call when log write `writeId` is durable. Removes and returns, in order, the messages that no longer have to wait. */
   release(writeId: number): readonly Message[] {
     const released = this.#held.filter((held) => held.writeId <= writeId).map((held) => held.message);
     if (released.length > 0) this.#held = this.#held.filter((held) => held.writeId > writeId);

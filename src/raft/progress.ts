@@ -19,8 +19,8 @@ export class Progress {
   /** True while the leader sends this follower no probe or snapshot offer. A reply or the retry timer clears it. */
   isPaused = false;
   /**
-   * Whether the next probe is a retry. A retry carries no entries, because the entries of the first probe may still
-   * arrive.
+   * Whether the next probe (an AppendEntries that searches for where the logs match) is a retry. A retry carries no entries,
+   * because those sent with the first probe may still arrive.
    */
   isRetry = false;
   /**
@@ -34,7 +34,7 @@ export class Progress {
    * The highest heartbeat number (`Heartbeat.context`) that this follower has echoed. Used to confirm linearizable reads.
    */
   confirmedContext = 0;
-  /** The last index and the size of each message with entries that is not acknowledged yet, oldest first. */
+  /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */
   readonly #inFlight: { last: Index; bytes: number }[] = [];
   #inFlightBytes = 0;
   #waitedTicks = 0;
@@ -44,7 +44,9 @@ export class Progress {
     this.next = next;
   }
 
-  /** Creates the progress of a follower whose process has exited. It is treated as inactive until it replies again. */
+  /**
+   * Creates a fresh `Progress` for a follower whose process has exited. The follower counts as inactive until it replies.
+   */
   static ofSilentFollower(next: Index): Progress {
     const progress = new Progress(next);
     progress.isActive = false;

@@ -22,12 +22,12 @@ export function isQuorum(configuration: Configuration, has: (id: NodeId) => bool
   return isMajority(configuration.incoming, has) && isMajority(configuration.outgoing, has);
 }
 
-/** Whether a quorum has become impossible, because too many nodes have refused. */
+/** Whether an election is lost: so many voters have refused their vote that the rest cannot form a quorum. */
 export function isRefused(configuration: Configuration, refused: (id: NodeId) => boolean): boolean {
   return !isQuorum(configuration, (id) => !refused(id));
 }
 
-/** Returns the largest index that a quorum holds. `held` returns the last index that a voter holds. */
+/** Returns the highest log index that is replicated on a quorum. `held` returns a voter's last replicated index. */
 export function quorumIndex(configuration: Configuration, held: (id: NodeId) => Index): Index {
   return Math.min(majorityIndex(configuration.incoming, held), majorityIndex(configuration.outgoing, held));
 }
@@ -41,7 +41,7 @@ function isMajority(ids: readonly NodeId[], has: (id: NodeId) => boolean): boole
 
 /**
  * Returns the largest index that a majority of these voters holds. Example: 7 if three voters hold 5, 7 and 9. Returns
- * infinity for an empty list: `outgoing` is usually empty, and must then not limit the result.
+ * infinity if `ids` is empty, so that an empty `outgoing` list does not lower the minimum in `quorumIndex`.
  */
 function majorityIndex(ids: readonly NodeId[], held: (id: NodeId) => Index): Index {
   if (ids.length === 0) return Number.POSITIVE_INFINITY;

@@ -20,11 +20,11 @@ export class RaftLog {
   #commit: Index;
   #applied: Index;
   /**
-   * The last entry of a snapshot that has replaced the whole log. Set only until this change is on disk. Meanwhile the
-   * log begins after this entry, and all entries on disk are ignored.
+   * Set while a snapshot has replaced the log in memory, but not yet on disk. Holds the snapshot's last entry. While it is
+   * set, the log begins after that entry, and the entries on disk are ignored.
    */
   #start: EntryId | undefined;
-  /** True while a disk write is in flight that empties the log because a snapshot has replaced it. */
+  /** True while the disk write that discards the old log after a snapshot install is in flight. */
   #isStarting = false;
 
   /**
@@ -78,10 +78,7 @@ export class RaftLog {
     return this.#unwritten <= this.lastIndex || (this.#start !== undefined && !this.#isStarting);
   }
 
-  /**
-   * Returns the term of the entry at `index`. The log also knows the term of the entry before its first one. Returns
-   * undefined for all other indexes that are not in the log.
-   */
+  /** Returns the term of the entry at `index`, or undefined if `index` is outside [firstIndex - 1, lastIndex]. */
   term(index: Index): Term | undefined {
     if (index >= this.#offset) return this.#front[index - this.#offset]?.term;
     if (this.#start !== undefined) return index === this.#start.index ? this.#start.term : undefined;
@@ -106,8 +103,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the first entries with an index in [from, limit). Their data takes at most `bytesMax` bytes together, but
-   * one entry is always returned if there is one.
+   * Returns consecutive entries from index `from` up to, but excluding, `limit`. Stops before their data exceeds `bytesMax`
+   * bytes, but returns the first entry whatever its size.
    */
   slice(from: Index, limit: Index, bytesMax: number): Entry[] {
     const end = Math.min(limit, this.lastIndex + 1);
@@ -131,9 +128,9 @@ export class RaftLog {
   }
 
   /**
-   * Adds the entries of a leader. This log must already have the entry before them. Keeps all entries that are equal in
-   * both logs. From the first difference on, the new entries replace the old ones (paper figure 2, AppendEntries steps
-   * 3 and 4). Returns the entries that are new in this log.
+   * Merges entries received from the leader into this log, which must already hold the entry that precedes them. Skips
+   * entries that the log already has. At the first conflict, truncates the log and appends the rest (paper figure 2,
+   * AppendEntries steps 3 and 4). Returns the appended entries.
    */
   merge(entries: readonly Entry[]): readonly Entry[] {
     const first = entries.findIndex((entry) => !this.has(entry));
@@ -160,9 +157,9 @@ export class RaftLog {
   }
 
   /**
-   * Call after a snapshot has durably replaced the state machine. `snapshot` is the last entry that the snapshot contains.
-   * If the log has this entry, the log stays as it is. Otherwise the log becomes empty and begins after this entry. Returns
-   * whether the log was kept.
+   * Call after a snapshot has been installed in the state machine and synced to disk. `snapshot` identifies the last entry
+   * that it covers. If the log has that entry, keeps the log and returns true. Otherwise empties the log, restarts it after
+   * that entry, and returns false.
    */
   installSnapshot(snapshot: EntryId): boolean {
     assert(snapshot.index > this.#applied, "a snapshot never takes a state back");

@@ -53,9 +53,9 @@ export class Raft {
   #role: Role = "follower";
   /** The leader of the current term, if this node knows it. */
   #leader: NodeId | undefined;
-  /** Defined exactly while the role is leader. */
+  /** The leader's state. Undefined in every other role. */
   #leadership: Leader | undefined;
-  /** Defined exactly while the role is pre-candidate or candidate. */
+  /** The votes received in the current campaign. Undefined unless this node is a pre-candidate or candidate. */
   #ballot: Ballot | undefined;
   #heartbeatElapsed = 0;
   #uncommittedBytes = 0;
@@ -109,9 +109,9 @@ export class Raft {
   }
 
   /**
-   * Handles a message from another node. For an invalid message it returns an error text and changes nothing. Senders
-   * outside the configuration get replies too, because the entry that adds them may not have arrived here yet (thesis 4.1).
-   * They are never part of a quorum.
+   * Handles a message from another node. For an invalid message, returns an error text and changes nothing. A sender that is
+   * not a known member gets a reply too, because this node may not have received the config entry that adds the sender
+   * (thesis 4.1). Such a sender never counts toward a quorum.
    */
   step(message: Message): string | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
@@ -134,8 +134,8 @@ export class Raft {
   }
 
   /**
-   * Proposes a configuration, which is in force at once (paper 6). Refused while another change is not committed, and
-   * before a commit in the leader's own term. Otherwise two changes could create majorities without a common node.
+   * Proposes a membership change, effective at once (paper 6). The leader refuses it until the previous change and an entry
+   * from its own term are both committed, because overlapping changes could create two disjoint majorities.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const leadership = this.#leadership;
@@ -169,9 +169,9 @@ export class Raft {
   }
 
   /**
-   * Call after a snapshot has durably replaced the state machine. `snapshot` is the last entry that it contains, and
-   * `configuration` was in force after that entry. If the log does not have this entry, the whole log is dropped. The
-   * snapshot may have a later term than this node. A leader steps down, because it lacks committed entries.
+   * Call after a snapshot has been installed in the state machine and synced to disk. `snapshot` identifies the last entry
+   * that it covers, and `configuration` is the membership as of that entry. A log that lacks the entry is discarded. This
+   * node adopts the snapshot's term if that is newer. A leader steps down, because it was missing committed entries.
    */
   installSnapshot(snapshot: EntryId, configuration: Configuration): void {
     if (snapshot.term > this.#term)
@@ -188,8 +188,8 @@ export class Raft {
   }
 
   /**
-   * Starts a linearizable read. `context` is the caller's id for it, which `takeReads` returns once the read is confirmed.
-   * Fails unless this node is the leader and has committed an entry in its term.
+   * Starts a linearizable read. `context` is an id chosen by the caller; `takeReads` returns this id once the read is
+   * confirmed. Fails unless this node is the leader and has committed an entry in its term.
    */
   readIndex(context: number): { readonly ok: boolean } {
     if (this.#leadership === undefined || !this.#leadership.hasCommittedInTerm) return { ok: false };
@@ -225,7 +225,7 @@ export class Raft {
     return this.#write.begin({ hardState, start, entries: this.#log.takeUnwritten() });
   }
 
-  /** Call when log write `id` is durable. Releases the messages held for it, and drops those of an older term. */
+  /** Call when log write `id` is durable. Sends the messages that waited for this write, unless their term is outdated. */
   wrote(id: number): void {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
@@ -409,7 +409,7 @@ export class Raft {
 
   // ---- Handlers for incoming Raft messages ----
 
-  /** Handles a message of a later term. Returns whether the caller must still process the message. */
+  /** Reacts to a message from a newer term. Returns whether the caller must still process the message. */
   #adoptTerm(message: Message): boolean {
     if (message.kind === "request-vote") {
       // While the leader is known to be alive, ignore vote requests, except for a leadership transfer (thesis 4.2.3).
@@ -420,7 +420,7 @@ export class Raft {
       }
     }
     if (message.kind === "request-vote-reply" && message.preVote && message.granted) {
-      // Count a granted pre-vote, but do not adopt its term: that is the term of an election that has not begun yet.
+      // Count a granted pre-vote, but do not adopt the reply's term, which belongs to an election that has not begun yet.
       if (this.#role === "pre-candidate" && message.term === this.#term + 1)
         this.#countVote(message.from, true, true);
       return false;
@@ -505,7 +505,7 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // A granted pre-vote that gets here is stale: current ones have a higher term, and `#adoptTerm` handles them.
+    // Ignore a pre-vote granted in an earlier campaign. Grants for the current one carry the next term: see `#adoptTerm`.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -566,7 +566,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Checks for a newly committed configuration. A leader that is no longer a voter in it steps down (paper 6). */
+  /** Call when the commit index may have moved. A leader steps down once its removal as a voter is committed (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);

@@ -4,10 +4,9 @@ import type { Index, ReadState } from "./types.ts";
 /**
  * Confirms linearizable reads with the ReadIndex method (thesis 6.4).
  *
- * In a read round the leader sends one heartbeat to every member. Each round has a new number. When a quorum has
- * answered with this number or a later one, the round confirms all reads that were waiting when it began. Only one
- * round is under way at a time, so the reads that arrive meanwhile share the next round. A number is never used twice
- * in a term, so a late answer cannot confirm a newer read.
+ * The leader sends numbered rounds of heartbeats, and each reply echoes the number. Once a quorum has echoed a round's
+ * number or a higher one, all reads that arrived before the round began are confirmed. Reads that arrive during a round wait
+ * for the next round. Numbers are not reused within a term, so a late reply cannot confirm a newer read.
  */
 export class ReadRounds {
   #waiting: number[] = [];
@@ -15,7 +14,7 @@ export class ReadRounds {
   #counter = 0;
   #confirmed: ReadState[] = [];
 
-  /** The number of the latest round of heartbeats that confirms reads. Heartbeats carry it, and replies echo it. */
+  /** The number of the latest heartbeat round. Heartbeats carry this number, and followers echo it to confirm reads. */
   get context(): number {
     return this.#counter;
   }

@@ -38,7 +38,7 @@ export class Stalls {
     this.#storeTicks = isHeldUp ? this.#storeTicks + 1 : 0;
   }
 
-  /** False if a log write or the store has been stalled for an election timeout. This node must not campaign then. */
+  /** Whether this node may campaign. False if a log write or the store has been stalled for an election timeout. */
   get mayLead(): boolean {
     const { electionTicksMin } = this.#options;
     return !this.#write.hangsFor(electionTicksMin) && this.#storeTicks < electionTicksMin;

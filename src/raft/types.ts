@@ -18,8 +18,8 @@ export const indexMax = 2 ** 52;
 export type Index = number;
 
 /**
- * Identifies one entry. A term has at most one leader, and a leader creates at most one entry with a given index (paper
- * 5.3).
+ * Identifies a log entry. Term and index are enough, because a term has at most one leader, which creates at most one entry
+ * per index (paper 5.3).
  */
 export interface EntryId {
   readonly term: Term;
@@ -68,15 +68,15 @@ interface Envelope {
 }
 
 /**
- * Asks for a vote (paper 5.2, 5.4.1). With `preVote` it only asks whether the receiver would vote for the sender
- * (thesis 9.6). Then `term` is the term in which the sender would campaign.
+ * Asks for a vote (paper 5.2, 5.4.1). With `preVote` it only asks whether the receiver would vote for the sender (thesis
+ * 9.6). In a pre-vote, `term` is the term in which the sender would campaign.
  */
 export interface RequestVote extends Envelope {
   readonly kind: "request-vote";
   readonly preVote: boolean;
   /**
-   * True if a leadership transfer caused this election (thesis 3.10). Voters then consider the request even while they are
-   * in contact with a leader.
+   * True if a leadership transfer caused this election (thesis 3.10). Voters normally ignore vote requests while the leader
+   * is alive; this flag overrides that rule.
    */
   readonly isTransfer: boolean;
   readonly last: EntryId;
@@ -107,8 +107,8 @@ export interface AppendEntries extends Envelope {
 }
 
 /**
- * The answer to AppendEntries. It is also the answer to InstallSnapshot, as soon as the follower has all entries that
- * the leader's log no longer holds, or a snapshot that contains them.
+ * The reply to AppendEntries. A follower also sends it in reply to InstallSnapshot, once its log or an installed snapshot
+ * reaches `InstallSnapshot.start`.
  *
  * - Accepted: the follower's log equals the leader's log up to `index`, and this part is durable.
  * - Refused: the follower does not have the entry `prev` of the request. `index` is the index of `prev`. `hint` is the
@@ -132,7 +132,7 @@ export interface Heartbeat extends Envelope {
    * committed an entry in its own term. If the follower's log ends before this index, its disk has lost entries.
    */
   readonly commit: Index;
-  /** A sequence number that the reply echoes. Once a quorum has echoed it, the reads that waited for it are confirmed. */
+  /** The number of this heartbeat round, echoed in the reply. Replies from a quorum confirm the round's pending reads. */
   readonly context: number;
   /**
    * The current reading, in ms, of the cluster's lease clock, which runs only while there is a working leader. Raft ignores
@@ -159,9 +159,9 @@ export interface HeartbeatReply extends Envelope {
 }
 
 /**
- * Offers a snapshot, but does not contain it, unlike InstallSnapshot in the paper (7). The leader's log no longer holds
- * the entries up to and including `start`. The receiver fetches a snapshot that contains at least these entries, from
- * any member that has one. Then it answers with an AppendEntriesReply.
+ * Tells a follower to fetch a snapshot, because the leader has compacted its log up to and including `start`. Unlike in the
+ * paper (7), this message carries no snapshot data. The follower fetches a snapshot that reaches `start` from any member,
+ * and then sends an AppendEntriesReply.
  */
 export interface InstallSnapshot extends Envelope {
   readonly kind: "install-snapshot";
@@ -183,7 +183,7 @@ export type Message =
   | InstallSnapshot
   | TimeoutNow;
 
-/** Whether only the leader of the message's term can have sent this kind of message. */
+/** Whether the message is of a kind that only leaders send. */
 export function isFromLeader({ kind }: Message): boolean {
   return (
     kind === "append-entries" || kind === "heartbeat" || kind === "install-snapshot" || kind === "timeout-now"
@@ -228,8 +228,8 @@ export interface LogView {
    */
   term(index: Index): Term | undefined;
   /**
-   * Returns the first entries with an index in [from, limit), without a gap. Their data takes at most `bytesMax` bytes
-   * together, but one entry is always returned if there is one.
+   * Returns consecutive entries from index `from` up to, but excluding, `limit`. Stops before their data exceeds `bytesMax`
+   * bytes, but returns the first entry whatever its size.
    */
   slice(from: Index, limit: Index, bytesMax: number): Entry[];
   /** The indexes of the entries that hold a configuration, in ascending order. */

@@ -122,7 +122,7 @@ export function findBatch(
   seed: number,
   numberMin: number,
 ): { offset: number; number: number } | undefined {
-  // Consecutive reads overlap by one byte less than a header, so that a header on their boundary is not missed.
+  // Overlap the reads by `batchHeaderBytes` - 1 bytes, so that a header that straddles two reads is still found.
   for (let offset = from; offset < limit; offset += scanBytes - batchHeaderBytes + 1) {
     const bytes = file.read(offset, Math.min(scanBytes, limit - offset));
     for (let at = findMagic(bytes, 0); at >= 0; at = findMagic(bytes, at + 1)) {

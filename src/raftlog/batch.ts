@@ -1,5 +1,6 @@
 /**
- * A batch is the result of one write to the log: a header of fixed size, then records (records.ts).
+ * The disk format of a batch, which is one write to the Raft log: a fixed-size header, then records (records.ts).
+ * lib/codec.ts defines the types, such as u53.
  *
  *     batch      = header payload
  *     header     = magic format flags number length link payloadCrc headerCrc      32 bytes
@@ -12,8 +13,7 @@
  *     payloadCrc = u32, CRC-32 of the payload
  *     headerCrc  = u32, CRC-32 of the 28 bytes before it
  *
- * Each headerCrc covers the checksum of the payload and the link. So the last headerCrc depends on every batch of the
- * log.
+ * The checksums form a chain: headerCrc covers payloadCrc and link, so the last headerCrc depends on every batch.
  *
  * Both checksums start from a seed that is made of the cluster id and the node id. A user may store a value that
  * contains a copy of another node's log. Because of the seed, those bytes do not look like a batch of this log.
@@ -49,7 +49,7 @@ export interface BatchHeader {
   readonly payloadBytes: number;
   readonly link: number;
   readonly payloadCrc: number;
-  /** The checksum of the header. The next batch repeats this checksum as its `link`, to name the batch before it. */
+  /** The header's checksum. The next batch stores it as `link`, which chains the batches together. */
   readonly headerCrc: number;
 }
 
@@ -66,8 +66,8 @@ export function payloadCrc(payload: Bytes, seed: number): number {
 }
 
 /**
- * Fills in the batch header at offset `at`. The payload is everything in the writer after the header. Returns the
- * checksum of the header. The header of the next batch repeats this checksum as its `link`.
+ * Completes a batch by filling in its header at offset `at`. All bytes after the header are the payload. Returns the
+ * header's checksum, which the next batch must store as its `link`.
  */
 export function sealBatch(
   writer: ByteWriter,

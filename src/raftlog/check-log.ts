@@ -24,9 +24,7 @@ const chunkBytes = 1024 * 1024;
 export interface LogSummary {
   readonly firstIndex: Index;
   readonly lastIndex: Index;
-  /**
-   * The term of the last entry. The term of the hard state may be higher, because a vote raises it without a new entry.
-   */
+  /** The term of the last entry. The node's current term may be higher, because an election need not add an entry. */
   readonly lastTerm: Term;
   readonly hardState: HardState;
   /** The number of the last complete batch. A batch is the result of one write to the log. */
@@ -40,10 +38,7 @@ export interface LogCheck {
   readonly findings: readonly Finding[];
   /** A write that a crash interrupted at the end of the log. The log before this write is complete. */
   readonly torn: TornWrite | undefined;
-  /**
-   * Files of the log that the next start of the node removes: files that were not finished, and files whose whole content
-   * was replaced by a later file.
-   */
+  /** Unfinished or superseded log files. The node deletes them at its next startup. */
   readonly leftovers: readonly string[];
   /** The paths of files in the log's folder that are not log files. */
   readonly strangers: readonly string[];
@@ -68,8 +63,8 @@ export function ownerOfLog(disk: Disk, folder: string): LogOwner | undefined {
 }
 
 /**
- * Examines every byte of a log. Yields the progress before each segment. Damaged files become findings; they never
- * cause an exception.
+ * Checks every byte of the Raft log in `folder`, yielding the progress before each segment file. Reports damage in the
+ * result's `findings` instead of throwing.
  */
 export function* checkLog(disk: Disk, folder: string, owner: LogOwner): Generator<Progress, LogCheck> {
   const check = new Check(disk, owner);
@@ -89,7 +84,7 @@ export function* checkLog(disk: Disk, folder: string, owner: LogOwner): Generato
 interface SegmentWithoutHeader {
   readonly path: string;
   readonly firstBatch: number;
-  /** False when another node or another version wrote this file of the log. Then the content of the file is not examined. */
+  /** False if the file belongs to another node or has an unknown format. The check skips the content of such a file. */
   readonly isOurs: boolean;
 }
 
@@ -256,8 +251,8 @@ class Check {
   }
 
   /**
-   * Examines the records of one batch. Returns the index that the next entry must have, or undefined when that is not
-   * known.
+   * Checks that the current batch can be decoded, and that its entries have consecutive indexes from `first` on. Returns the
+   * entry index expected in the next batch, or undefined if unknown.
    */
   #records(path: string, reader: BatchReader, first: Index | undefined): Index | undefined {
     let wanted = first;

@@ -3,20 +3,17 @@ import type { Index } from "../raft/types.ts";
 import type { LogMap } from "./log-map.ts";
 import { segmentHeaderBytes } from "./segment.ts";
 
-/** Which entries log compaction must keep. */
+/** Limits which entries may be dropped when the log is compacted. */
 export interface Keep {
-  /** The last index that compaction may drop. The store has durably applied the entries up to here. */
+  /** The last index that compaction may drop. The store has applied the entries up to here and synced their changes. */
   readonly upTo: Index;
   /** How many of the newest entries to keep, so that a lagging follower needs no snapshot. Capped by `tailBytes`. */
   readonly tailEntries: number;
-  /** Compaction may keep fewer than `tailEntries` entries if the kept ones take at least this many bytes on disk. */
+  /** A size cap for `tailEntries`: fewer entries are enough if they already occupy this many bytes on disk. */
   readonly tailBytes: number;
 }
 
-/**
- * Returns whether the oldest segment (file of the log) may be dropped. A segment is dropped as a whole, and the newest
- * segment always stays.
- */
+/** Returns whether compaction may delete the log's oldest segment file. The only remaining segment is never deleted. */
 export function mayDropFirst({ segments, lastIndex }: LogMap, keep: Keep): boolean {
   const { upTo, tailEntries, tailBytes } = keep;
   assert(tailEntries >= 0 && tailBytes >= 0, "what has to stay is counted");

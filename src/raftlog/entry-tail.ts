@@ -10,7 +10,7 @@ const entryHeapBytes = 200;
 /** A cache of the newest log entries. Above `bytesMax` it evicts the oldest ones, but never the last entry. */
 export class EntryTail {
   readonly #bytesMax: number;
-  /** The cached entries, from position `#head` on. Evicted slots before it are trimmed in bulk, to save copying. */
+  /** The cached entries, from position `#head` on. Earlier slots held evicted entries, and are removed in bulk for speed. */
   #entries: (Entry | undefined)[] = [];
   #head = 0;
   #bytes = 0;

@@ -4,9 +4,8 @@ import { chainOf, readSegments } from "./recovery.ts";
 import { isUnfinishedName } from "./segment.ts";
 
 /**
- * Removes the files of a log that are not needed any more: unfinished segments, and segments whose batches were all
- * replaced by a later segment. It reads only the headers of the segments, and needs no free space, so it also works on
- * a full disk. If a header is not valid for this log, throws CORRUPTION, FORMAT or IDENTITY before it removes anything.
+ * Deletes a log's unfinished and superseded segment files. Reads only the segment headers, and works on a full disk. If a
+ * header is invalid, throws CORRUPTION, FORMAT or IDENTITY before deleting anything.
  */
 export function removeLogLeftovers(
   disk: Disk,
@@ -34,8 +33,8 @@ export function removeFiles(
     );
   }
   if (obsoletePaths.length === 0) return;
-  // Sync the folder before deleting: the rename of the segment that supersedes `obsoletePaths` may not be durable yet, and
-  // a power cut must not lose both the old files and the new one.
+  // Sync the folder first. The files in `obsoletePaths` were superseded by a new segment, whose name may not be durable yet.
+  // Without the sync, a power cut could lose both the old files and the new one.
   disk.syncFolder(folder);
   // The deletions need no sync: if a power cut brings the files back, the next startup deletes them again.
   for (const path of obsoletePaths) disk.remove(path);

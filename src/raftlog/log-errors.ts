@@ -32,8 +32,8 @@ export function setBackError(folder: string, batchMin: number, lastBatch: number
 }
 
 /**
- * Returns the error for a damaged log. The unreadable part may contain acknowledged entries. So kvraft removes nothing
- * and repairs nothing: the operator must decide.
+ * Returns the error for a damaged log. kvraft never truncates or repairs such a log by itself, because the unreadable part
+ * may hold acknowledged entries.
  */
 export function damageError(path: string, offset: number, expected: string, found: string): LogError {
   return new LogError(

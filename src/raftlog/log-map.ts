@@ -8,8 +8,8 @@ import { TermTable } from "./term-table.ts";
  * The in-memory index of the log: each entry's term and segment file, and which entries are configurations. Recovery fills
  * the map from the files, and each save extends it. Both call `beginSegment` and then `append`.
  *
- * Invariant: the ranges [from, to) of the segments, in order, are [firstIndex, lastIndex + 1) without a gap or an overlap.
- * A range is empty when all entries of the segment were replaced.
+ * Invariant: each entry from `firstIndex` to `lastIndex` lies in exactly one segment's range [from, to), and the ranges
+ * ascend. A segment's range is empty if all its entries were overwritten.
  */
 export class LogMap {
   readonly #segments: StoredSegment[] = [];
@@ -32,8 +32,8 @@ export class LogMap {
   }
 
   /**
-   * The number of different terms in the log, including the term of the entry before its start. The memory of the map
-   * grows with this number and with the number of segments.
+   * The number of distinct terms from entry `firstIndex` - 1 on. The map's memory use grows with this number and with the
+   * number of segments.
    */
   get termChanges(): number {
     return this.#terms.size;
@@ -63,7 +63,7 @@ export class LogMap {
   }
 
   /**
-   * Adds a segment file to the end of the log, and truncates the older entries from the segment's first index on.
+   * Adds a segment file to the end of the log. Existing entries at or after its `header.firstIndex` are dropped.
    *
    * The segment continues the log after batch number `header.afterBatch`. Older segments that begin after that batch are
    * obsolete: they are removed from the map and returned. `chainOf` in recovery.ts does the same at startup.
@@ -114,7 +114,7 @@ export class LogMap {
     return dropped;
   }
 
-  /** Returns the segment (file of the log) that contains the entry `index`. `index` must lie in [firstIndex, lastIndex]. */
+  /** Returns the segment file that holds log entry `index`, which must lie in [firstIndex, lastIndex]. */
   segmentOf(index: Index): StoredSegment {
     let low = 0;
     let high = this.#segments.length - 1;

@@ -41,8 +41,7 @@ const writerBytesMax = 1024 * 1024;
 const writerBytes = 64 * 1024;
 
 /**
- * Writes batches to the end of the log. A batch is the result of one write. Each batch goes into the newest segment (file
- * of the log) or begins a new segment.
+ * Appends batches (checksummed writes) to the log. Each batch goes into the newest segment file or starts a new one.
  *
  * The writer creates a new segment under a temporary name, with its header and first batch in one synced write. Then
  * it renames the file and syncs the folder. So a segment with its final name always has a complete header and a
@@ -55,7 +54,7 @@ export class LogWriter {
   readonly #options: LogOptions;
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
-  /** The sequence number and header checksum of the latest batch, durable or not. The next batch is chained to them. */
+  /** The sequence number and header checksum of the latest batch, durable or not. The next batch's header builds on both. */
   #number = 0;
   #link = 0;
   #writer = new ByteWriter(writerBytes);
@@ -79,7 +78,7 @@ export class LogWriter {
     this.#failed = failed;
   }
 
-  /** The number of the last batch (write to the log) that was started. This batch may not be durable yet. */
+  /** The sequence number of the latest write to the log. That write may still be in flight. */
   get lastBatch(): number {
     return this.#number;
   }

@@ -23,9 +23,9 @@ export interface LogOptions {
    */
   readonly tailBytesMax: number;
   /**
-   * `saveRaftState` splits a write of more bytes than this into several batches, and each batch is synced before the next
-   * one is written. Small batches block the event loop only for a short time. They also make it cheap to read one old
-   * entry, because a read checks the whole batch.
+   * The size limit, in bytes, of one batch (a checksummed, synced write). `saveRaftState` splits a larger save into several
+   * batches. Small batches block the event loop only briefly. They also make reading one old entry cheap, because a read
+   * verifies the checksum of the whole batch.
    */
   readonly batchBytesMax: number;
   /**
@@ -34,8 +34,9 @@ export interface LogOptions {
    */
   readonly openSegmentsMax: number;
   /**
-   * Detects a log that was restored from an old copy or has lost its newest files: opening fails if the sequence number of
-   * its last write is below this. The value comes from the file `admitted`, outside the log. 0 disables the check.
+   * The sequence number of a write that the log is known to have reached, or 0 to skip the check. Opening fails if the log
+   * ends earlier, because it must have been restored from an old copy or have lost its newest files. The number is kept
+   * outside the log, in the file `admitted`.
    */
   readonly batchMin: number;
   /**
@@ -45,11 +46,11 @@ export interface LogOptions {
   readonly stored?: StoredPart;
 }
 
-/** How far the store has durably applied the log, and how much of the log to keep when compacting it at startup. */
+/** Tells `Persister.open` which old log entries it may drop because the store no longer needs them. */
 export interface StoredPart {
-  /** The last log entry that the store has durably applied. */
+  /** The last log entry whose changes the store has synced to disk. */
   readonly applied: EntryId;
-  /** How much of the end of the log compaction keeps for lagging followers; see `Keep`. */
+  /** How many of the newest entries to keep for lagging followers, capped by `tailBytes`. See `Keep`. */
   readonly tailEntries: number;
   readonly tailBytes: number;
 }

@@ -27,9 +27,9 @@ export interface SavedState {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   /**
-   * If set, a snapshot has replaced the state up to this entry. The log drops all its entries and begins anew after
-   * this entry, with `entries`. Term and vote stay, unless `hardState` changes them. The commit index becomes at least
-   * the index of this entry.
+   * Set after a snapshot install, to the last entry that the snapshot covers. The save discards the old log, and starts a
+   * new one with `entries` after `start`. It raises the commit index to at least `start.index`. Term and vote are kept
+   * unless `hardState` changes them.
    */
   readonly start?: EntryId | undefined;
 }
@@ -39,7 +39,7 @@ type Done = (error?: Error) => void;
 /** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
 interface Save extends SavedState {
   readonly done: Done;
-  /** The batches of this save that are already synced: the file position of each, and its exclusive end in `entries`. */
+  /** The batches of this save that are already synced. Each lies at `place`, and ends just before `entries[entriesEnd]`. */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
@@ -62,8 +62,7 @@ export class Persister implements LogView {
   readonly #writer: LogWriter;
   #hardState: HardState;
   /**
-   * The newest hard state (term, vote and commit index) whose write was started. During a save it may be newer than
-   * `#hardState`, which is durable.
+   * The term, vote and commit index most recently passed to a disk write. Unlike `#hardState`, they may not be synced yet.
    */
   #hardStateWritten: HardState;
   #save: Save | undefined;
@@ -152,8 +151,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns the first entries with an index in [from, limit). Their data takes at most `bytesMax` bytes together, but
-   * one entry is always returned if there is one. Throws CORRUPTION when an old entry on the disk is damaged.
+   * Returns consecutive entries from index `from` up to, but excluding, `limit`. Stops before their data exceeds `bytesMax`
+   * bytes, but returns the first entry whatever its size. Throws CORRUPTION if an entry read from disk is damaged.
    */
   slice(from: Index, limit: Index, bytesMax: number): Entry[] {
     assert(from >= this.firstIndex, "entries that were dropped from the log are not asked for");
@@ -190,9 +189,9 @@ export class Persister implements LogView {
    * If `state.start` is set, the log is emptied and restarts after that entry. After a crash during such a save, recovery
    * finds the old log or a prefix of the new one, but never a mixture.
    *
-   * After a failed write the content of the file is unknown. A second sync would not help, because it does not repeat the
-   * work of the failed one. So the log accepts no more writes, and every later save reports the same error. In this case
-   * `done` may run before this method returns.
+   * After a failed write the content of the file is unknown. Retrying the sync would not help, because the kernel does not
+   * write the failed pages again. So the log accepts no more writes, and every later save reports the same error. In this
+   * case `done` may run before this method returns.
    */
   saveRaftState(state: SavedState, done: Done): void {
     assert(!this.#isClosed, "a log is not written after it was closed");
@@ -209,8 +208,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Drops all entries, and begins the log anew after the entry `start`. Returns when this is durable. It blocks the
-   * event loop, so it is used only while a node opens its folder.
+   * Discards all entries, and restarts the log after the entry `start`. Blocks the event loop until the change is synced, so
+   * use it only while a node opens its data folder.
    */
   restartSync(start: EntryId): void {
     assert(!this.#isClosed && this.#failure === undefined, "a log is not written after it ended");
@@ -228,9 +227,9 @@ export class Persister implements LogView {
   }
 
   /**
-   * Drops the oldest segment (file of the log) if it is not needed. One call removes at most one file, because the removal
-   * blocks the event loop. Returns whether another call would drop another segment. A save may be in progress. If the disk
-   * fails, the log accepts no more writes.
+   * Deletes the oldest segment file if `keep` allows it. Deletes at most one file per call, because deleting blocks the
+   * event loop; returns true if more can be deleted. Safe to call during a save. After a disk error, the log accepts no more
+   * writes.
    */
   compact(keep: Keep): boolean {
     assert(!this.#isClosed, "a log is not written after it was closed");
@@ -245,8 +244,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Closes all files. The log does not finish a save that is in progress and does not call its `done`. The entries of
-   * this save may or may not be in the log at the next start.
+   * Closes all files. A save in progress is abandoned: its `done` is never called, and its entries may or may not be in the
+   * log after a restart.
    */
   close(): void {
     this.#isClosed = true;
@@ -256,8 +255,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Deletes, at startup, old segments whose entries the store has applied. Deletes nothing if the log lacks `applied`, the
-   * store's last applied entry, because log and store then do not match.
+   * At startup, deletes old segments whose entries are already in the store. `applied` is the store's last applied entry. If
+   * the log lacks that entry, the log does not match the store, and nothing is deleted.
    */
   #dropStored({ applied, tailEntries, tailBytes }: StoredPart): void {
     if (this.#map.term(applied.index) !== applied.term) return;
@@ -266,8 +265,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Writes the first batch of a new log, which has no entries. A log must always contain a batch, because each start of
-   * the node writes the last batch again (`#repeatLastBatch`).
+   * Initializes a new log by writing a batch without entries. Even an empty log needs one batch, because every startup
+   * copies the last batch into a new segment (`#repeatLastBatch`).
    */
   #beginLog(): void {
     writeHardState(this.#writer.startBatch(), noState);
@@ -306,8 +305,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. It may not if a save in progress overwrites entries of that
-   * segment, because the log could then begin with entries that are about to be replaced.
+   * Returns whether `compact` may drop the oldest segment. The segment must stay while a save overwrites any of its entries,
+   * because the log must not begin after the index at which that save starts.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;
@@ -354,8 +353,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Chooses the entries for the next batch of `save`, and returns their exclusive end in `save.entries`. A batch takes
-   * entries up to `batchBytesMax`, or a single larger one.
+   * Returns the position in `save.entries` just after the last entry that fits into the next batch. A batch holds at most
+   * `batchBytesMax` bytes, or a single larger entry.
    */
   #partEnd(save: Save): number {
     const { entries, written } = save;
@@ -383,8 +382,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns the hard state of a log that begins anew after a snapshot. Its commit index is at least `index`, the index
-   * of the last entry in the snapshot.
+   * Returns the term, vote and commit index to store when a snapshot replaces the log. Raises the commit index to at least
+   * `index`, where the snapshot ends.
    */
   #stateAnew({ index }: EntryId, hardState: HardState | undefined): HardState {
     assert(index >= this.#hardState.commit, "a log does not begin anew before what was decided");
@@ -450,8 +449,8 @@ export class Persister implements LogView {
 }
 
 /**
- * Returns the hard state to store in the next batch of `save`. If more batches follow, caps the commit index at this
- * batch's last entry, so that a crash between batches cannot leave it beyond the end of the log.
+ * Returns the hard state to store in the next batch of `save`. If more batches follow, caps the commit index at this batch's
+ * last entry. Otherwise a crash between batches could leave a commit index beyond the end of the log.
  */
 function partState(save: Save, entriesEnd: number): HardState | undefined {
   const { hardState, entries } = save;

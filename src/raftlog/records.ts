@@ -1,12 +1,13 @@
 /**
- * The payload of a batch: at most one hard state, then entries with ascending indexes and without a gap.
+ * The payload format of a batch (one write to the Raft log): an optional hard state, then consecutive entries. Fields are
+ * written as name:type, with the types of lib/codec.ts. Brackets mark optional parts, and numbers are literal bytes.
  *
  *     payload   = [hardState] entry*
  *     hardState = 01 term:varint hasVote:u8 [vote:id] commit:varint
  *     entry     = kind:u8 term:varint index:varint data:bytes
  *     kind      = 02 no-op | 03 command | 04 configuration
  *
- * An AppendEntries message contains entries with the same bytes (replica/peers/raft-messages.ts).
+ * AppendEntries messages encode their entries in the same way (replica/peers/raft-messages.ts).
  *
  * Example: the command "hi" of term 3 at index 300 is `03 03 AC 02 02 68 69`.
  */
@@ -40,8 +41,8 @@ export function writeEntry(writer: ByteWriter, entry: Entry): void {
 }
 
 /**
- * Reads entries one after the other. The fields contain the current entry, so that a scan of the log creates no object
- * for each entry. Throws DecodeError when the bytes are not valid entries.
+ * A cursor over encoded log entries. `next` decodes each entry into this object's fields, which avoids allocating an `Entry`
+ * for it. Throws DecodeError for malformed input.
  */
 export class EntryReader {
   kind: EntryKind = "noop";

@@ -59,7 +59,7 @@ export interface RecoveredLog {
   readonly map: LogMap;
   readonly hardState: HardState;
   readonly last: LastBatch;
-  /** Files of the log whose whole content was replaced by a later file. */
+  /** The paths of segment files that a newer segment has completely superseded. */
   readonly obsoletePaths: readonly string[];
 }
 
@@ -95,7 +95,7 @@ export function readSegments(disk: Disk, folder: string, owner: LogOwner): Store
   return segments.sort((a, b) => a.header.firstBatch - b.header.firstBatch);
 }
 
-/** Reads the header of one segment (file of the log). Throws CORRUPTION when `name` is not the name of a segment. */
+/** Reads the header of the segment file `name`. Throws CORRUPTION if `name` is not a valid segment file name. */
 export function readSegment(disk: Disk, folder: string, name: string, owner: LogOwner): StoredSegment {
   const path = `${folder}/${name}`;
   if (firstBatchOfName(name) === undefined)
@@ -129,8 +129,8 @@ export function chainOf(segments: readonly StoredSegment[], obsoletePaths: strin
 }
 
 /**
- * Reads the batches of all segments in order. A segment is a file of the log, and a batch is the result of one write. Checks
- * that the header of each segment agrees with the batches before it.
+ * Reads and validates a log's segment files, oldest first. Also checks that each file's header continues where the previous
+ * file left off.
  */
 export class LogScan {
   readonly map = new LogMap();
@@ -140,8 +140,8 @@ export class LogScan {
   readonly #disk: Disk;
   readonly #seed: number;
   /**
-   * The number of the last batch that was read, and the checksum of its header. The header of the next batch must
-   * contain this checksum. So the scan notices when a batch is missing.
+   * The sequence number and header checksum of the last batch read. The next batch must store that checksum as its `link`,
+   * which lets the scan detect a missing batch.
    */
   #number = 0;
   #link = 0;

@@ -17,9 +17,8 @@ function zerosOf(length: number): Bytes {
 }
 
 /**
- * Writes to the end of the newest segment. The appender writes zeros there in advance, and later writes the batches over
- * them, because a sync is faster when the write did not change the size of the file. If a batch reaches into zeros that
- * are still being written, the batch waits for them.
+ * Appends batches to the newest segment file. Preallocates space by writing zeros, because a sync is faster if the file size
+ * has not changed. A batch that would overlap a preallocation write in flight waits for that write. The file's layout:
  *
  *     header, batches | zeros, durable | zeros being written |
  *                 #position        #filledTo            #fillingTo

@@ -9,7 +9,7 @@ import type { StoredSegment } from "./stored-segment.ts";
 const chunkBytesMin = 64 * 1024;
 const chunkBytesMax = 1024 * 1024;
 
-/** Reads old entries from the segments (files of the log), keeps a few segments open, and removes segments. */
+/** Reads old log entries from segment files, and deletes segment files. Keeps the most recently read files open. */
 export class SegmentFiles {
   readonly #disk: Disk;
   readonly #seed: number;
@@ -28,9 +28,9 @@ export class SegmentFiles {
   }
 
   /**
-   * Adds the entries of [from, limit) in `segment` to `into`, while their data fits in `bytesLeft` bytes. If `into` is
-   * empty, the first entry is added even if it does not fit. Returns the rest of `bytesLeft`; the result is negative when
-   * an entry did not fit.
+   * Reads the entries with indexes in [from, limit) from `segment`, and appends them to `into`. `bytesLeft` is the budget
+   * for their data, but an empty `into` always gets one entry. Returns the remaining budget, which is negative if an entry
+   * did not fit.
    *
    * Verifies the checksums on every read, because corrupted entries must not reach other members.
    */

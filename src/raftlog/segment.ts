@@ -1,5 +1,6 @@
 /**
- * A segment is a file of the log. It contains a header, batches, and zeros that were written in advance for later batches.
+ * The disk format of a segment, which is one file of the Raft log: a header, batches (batch.ts), and preallocated zeros.
+ * `00*` stands for any number of zero bytes. lib/codec.ts defines the types, such as u53 and id.
  *
  *     segment      = header batch+ 00*
  *     header       = magic format raftGroup clusterId nodeId firstBatch afterBatch link
@@ -49,8 +50,8 @@ const checkedBytes = segmentHeaderBytes - 4;
 export interface SegmentHeader {
   readonly firstBatch: number;
   /**
-   * The number of the batch before `firstBatch`. Example: with 5 here and `firstBatch` 8, batches 6 and 7 were
-   * replaced. If this is 0, the log starts with this segment, and all older batches were replaced.
+   * The number of the batch after which this segment continues the log. Example: if it is 5 and `firstBatch` is 8, batches 6
+   * and 7 in older files are obsolete. 0 means that the log starts with this segment, and all older files are obsolete.
    */
   readonly afterBatch: number;
   readonly link: number;
@@ -66,7 +67,7 @@ export function segmentName(firstIndex: Index, firstBatch: number): string {
   return `${String(firstIndex).padStart(20, "0")}-${String(firstBatch).padStart(20, "0")}.log`;
 }
 
-/** Returns the temporary name of a segment (file of the log). A segment with this name does not belong to the log yet. */
+/** Returns the temporary name under which a segment file is created. The file joins the log only when it is renamed. */
 export function unfinishedName(name: string): string {
   return `${name}.tmp`;
 }

@@ -19,7 +19,7 @@ export class TermTable {
     this.#terms = [previousTerm];
   }
 
-  /** The number of different terms in the table, including the term of the entry before the log's start. */
+  /** The number of distinct terms in the table. The entry just before the log's first entry counts, too. */
   get size(): number {
     return this.#starts.length;
   }
