@@ -377,8 +377,9 @@ export class Upkeep implements WorkerService {
     this.#work.mergeReadBytes += readBytes;
     // Subtract this step's work from the merge work that the next flush must wait for. `readBytes` counts only fully
     // consumed input files and may be 0, so use the bytes written if that number is larger.
-    this.#mergeFirstBytes -= Math.max(readBytes, bytesOf(outputs.map(({ file }) => file)));
-    this.#work.mergeWrittenBytes += bytesOf(outputs.map(({ file }) => file));
+    const writtenBytes = bytesOf(outputs.map(({ file }) => file));
+    if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
+    this.#work.mergeWrittenBytes += writtenBytes;
     if (isDone) this.#work.merges++;
     this.#install({ ...this.#known, runs, merges }, build, false);
     if (isDone) this.#reportMerge(merge);
