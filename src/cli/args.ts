@@ -100,7 +100,7 @@ export function isGroup<Command extends Syntax>(
   return Array.isArray(topic);
 }
 
-/** If `words` begins with the command's name or alias, returns its number of words (2 for `member list`). Otherwise 0. */
+/** Returns how many leading `words` form the command's name or alias (2 for `member list`), or 0 if they do not match. */
 function wordsOf(command: Syntax, words: readonly string[]): number {
   const isNamed = (name: string) => name.split(" ").every((word, at) => words[at] === word);
   const name = [command.name, ...(command.aliases ?? [])].find(isNamed);
@@ -209,7 +209,8 @@ function tokenize(
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\d/.test(args[token.index]!)) {
-      // A negative number. `parseArgs` splits -12 into the flags -1 and -2, so add the argument only once.
+      // Treat a negative number as one positional argument. `parseArgs` reports -12 as two flags, -1 and -2, with one
+      // index.
       if (numberAt !== token.index) positionals.push(args[token.index]!);
       numberAt = token.index;
     } else if (token.kind === "option")
@@ -298,8 +299,7 @@ function settingsOf(values: ReadonlyMap<string, string | true>): Settings {
 
 function timeoutOf(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  // A number without a unit is refused. In a configuration, 5 means 5 ms. But people who type `--timeout 5` usually
-  // mean 5 s.
+  // Require a unit: a user who types `--timeout 5` usually means 5 s, but `parseDuration` would read 5 ms.
   const timeoutMs = /^\d+$/.test(text) ? undefined : parseDuration(text);
   const { min, max } = timeoutRangeMs;
   if (timeoutMs !== undefined && timeoutMs >= min && timeoutMs <= max) return timeoutMs;

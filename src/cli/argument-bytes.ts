@@ -1,13 +1,11 @@
 /**
- * The exact bytes of the arguments of this process. The runtime decodes arguments as UTF-8 and replaces invalid bytes
- * by U+FFFD, so two different keys could become equal. Therefore the functions here read the original bytes from the
- * system. They return strings in which each invalid byte is one code unit: U+DC00 + byte. Valid text has such a unit
- * only as the second half of a surrogate pair, never alone. So the original bytes can be restored.
+ * Recovers the exact bytes of command-line arguments. The runtime replaces invalid UTF-8 with U+FFFD, which could make two
+ * different keys equal, so this module reads the original bytes from the operating system.
  *
- *     argument = (character | escaped)*      escaped = U+DC80 ... U+DCFF for the bytes 80 ... FF
+ * Arguments remain strings: each invalid byte is escaped as the lone surrogate U+DC00 + byte. For example, the bytes 6B FF
+ * become "k\udcff". Valid text has no lone surrogates, so the escaping is reversible.
  *
- * Example: the bytes 6B FF become the string `k` U+DCFF. When the system does not provide the bytes, U+D800 stands for
- * unknown bytes.
+ * If the operating system does not provide the original bytes, each U+FFFD becomes U+D800, which means "bytes unknown".
  */
 import { readFileSync } from "node:fs";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
@@ -19,8 +17,8 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * Returns the arguments of this process. Each invalid byte is replaced by a code unit from which `bytesOfArgument`
- * restores the byte. `args` are the arguments as the runtime decoded them.
+ * Takes `args` as the runtime decoded them, and returns them with invalid UTF-8 bytes escaped instead of lost.
+ * `bytesOfArgument` converts each result to its original bytes.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];
@@ -94,8 +92,8 @@ function splitLine(line: Bytes): Bytes[] {
 }
 
 /**
- * Whether two texts may come from the same bytes. Decoders write different numbers of U+FFFD for the same invalid
- * bytes, so each sequence of U+FFFD counts as one character.
+ * Whether two strings may be decodings of the same bytes. Consecutive U+FFFD characters are compared as one, because
+ * decoders differ in how many they produce for invalid UTF-8.
  */
 function looksLike(text: string, other: string): boolean {
   const brief = (each: string) => each.replaceAll(/\ufffd+/g, replacement);

@@ -20,7 +20,7 @@ export interface Context {
   /** Receives errors, notes and progress. */
   readonly stderr: Output;
   readonly environment: Environment;
-  /** The user's home folder. Below it are the user's configuration file and the history of the interactive prompt. */
+  /** The user's home folder, used to locate the default configuration file and the command history. */
   readonly homeDir: string;
   /**
    * Returns the content of a file, or undefined when the file does not exist. Throws a KvraftError when the file cannot
@@ -37,8 +37,8 @@ export interface Context {
   /** Asks the person at the terminal a question, and returns the answer. Call this only when stdin is a terminal. */
   ask(question: string): Promise<string>;
   /**
-   * Registers `stop` as the handler of Ctrl-C and SIGTERM, which then do not exit the process. `stop` receives the exit
-   * status for the signal (130 or 143). Returns a function that removes the handler.
+   * Makes Ctrl-C and SIGTERM call `stop` instead of exiting the process. `stop` receives the exit status for the signal
+   * (130 or 143). Returns a function that removes the handler.
    */
   onInterrupt(stop: (status: InterruptStatus) => void): () => void;
   /** Set only when the command runs at the prompt of `repl` or `dev`. */
@@ -113,10 +113,7 @@ export interface Environment {
 
 export interface Input {
   readonly isTerminal: boolean;
-  /**
-   * Whether the input is a pipe, a socket or a file. Only then does `put` without a value read the value from the
-   * input.
-   */
+  /** Whether stdin is a pipe, a socket or a file. If so, `kvraft put KEY` reads the omitted value from stdin. */
   readonly hasContent: boolean;
   /** Yields the content of the input in pieces, until its end. Call this only once. */
   chunks(): AsyncIterable<Bytes>;
@@ -134,7 +131,7 @@ export interface Output {
   send(data: Bytes): Promise<boolean>;
 }
 
-/** A flag of a command. The parser and the help both use this description. */
+/** Describes a command-line flag, for both the argument parser and the help text. */
 export interface Flag {
   readonly name: string;
   readonly short?: string;
@@ -177,7 +174,7 @@ export interface Command extends Syntax {
   readonly summary: string;
   /** How many of the first arguments are database keys. At the interactive prompt, Tab completes these arguments. */
   readonly keyArguments?: number;
-  /** The text of help below the summary, in lines of at most 120 columns. */
+  /** The long description that `--help` prints below the summary. Lines have at most 120 columns. */
   readonly details?: string;
   readonly examples: readonly string[];
   /** Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure. */
@@ -191,8 +188,8 @@ export interface Call {
   /** The program to run as a child process, and its arguments: the words after `lock NAME --` or `watch --exec`. */
   readonly program?: readonly string[];
   /**
-   * The flags that the user gave, by their names. The flags that every command takes are in `settings` instead. A flag
-   * without a value has the value `true`.
+   * The command-specific flags that the user gave, by name. A flag without a value maps to `true`. Global flags, such as
+   * --timeout, are in `settings`.
    */
   readonly flags: ReadonlyMap<string, string | true>;
 }

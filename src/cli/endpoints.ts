@@ -74,8 +74,7 @@ function listedEndpoints(
   const variable = settings.configPath === undefined ? context.environment.KVRAFT_ENDPOINTS : undefined;
   const [text, source] =
     settings.endpoints !== undefined ? [settings.endpoints, "--endpoints"] : [variable, "KVRAFT_ENDPOINTS"];
-  // People write `KVRAFT_ENDPOINTS= kvraft ...` to ignore the variable for one command. An empty --endpoints is a
-  // mistake, and is refused below.
+  // Treat an empty KVRAFT_ENDPOINTS as unset, as shell users expect. An empty --endpoints fails in `parseEndpointList`.
   if (text === undefined || (text === "" && settings.endpoints === undefined)) return undefined;
   return { servers: parseEndpointList(text, source), source };
 }

@@ -6,11 +6,11 @@ import { KvraftError } from "../lib/error.ts";
  * | status | meaning |
  * | --- | --- |
  * | 0 | The command is done, or a server stopped because it was asked to. |
- * | 1 | The answer is no: the key is missing, a condition is false, there is no leader, or damage was found. Or a fault. |
+ * | 1 | A negative answer (missing key, false condition, no leader, damage found), or an internal failure. |
  * | 2 | An argument, configuration, file, data folder or port cannot be used, or a change of the members was refused. |
  * | 3 | No server accepted the request (none was reachable, or there was no leader). Nothing was changed. |
  * | 4 | The server refused the request. |
- * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or stdout took no more data. |
+ * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or writing to stdout failed. |
  * | 126, 127 | The command of `lock`, `elect` or `watch --exec` cannot be started, or was not found. |
  * | 130, 143 | A signal ended the command: SIGINT, SIGTERM. |
  */
@@ -55,8 +55,7 @@ export type FailedOutcome = "not-done" | "refused" | "done" | "unknown";
 const statusByOutcome: Readonly<Record<FailedOutcome, number>> = {
   "not-done": exitStatus.notDone,
   refused: exitStatus.refused,
-  // The servers have applied the request, and its result is an error, such as "the value is not a number". Such a
-  // request changes nothing.
+  // Here `done` means that the request ran but gave an error, such as "the value is not a number", and changed nothing.
   done: exitStatus.negative,
   unknown: exitStatus.unknown,
 };
@@ -73,8 +72,8 @@ export function exitStatusOf(error: unknown): number {
 }
 
 /**
- * Returns the exit status to use when writing to stdout has failed, for example on a full disk. 0 and 1 become 5
- * (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are unchanged.
+ * Adjusts a command's exit status after its output could not be written, for example on a full disk. Statuses 0 and 1
+ * become 5 (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are unchanged.
  */
 export function statusWithoutOutput(status: number): number {
   return status > exitStatus.negative ? status : exitStatus.unknown;
@@ -87,10 +86,7 @@ export function failedOutcomeOf(error: unknown): FailedOutcome | undefined {
   return typeof outcome === "string" && outcome in statusByOutcome ? (outcome as FailedOutcome) : undefined;
 }
 
-/**
- * Whether the leader refused a change of the members, for example because a learner has not caught up. The exit status
- * is then 2, as for a mistake in the command line.
- */
+/** Whether `error` is the leader's refusal of a membership change, for example because a learner has not caught up. */
 function isAboutMembers(error: unknown): boolean {
   return ["ErrMembers", "ErrBehind"].includes(codeOf(error) ?? "");
 }

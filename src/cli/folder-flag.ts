@@ -2,9 +2,8 @@ import { usageError } from "./args.ts";
 import type { Call, Command } from "./context.ts";
 
 /**
- * Returns the value of a flag that names a folder, without slashes at the end. Returns undefined when the flag was not
- * given. Throws a KvraftError (USAGE) for an empty name, and for a name that begins with `~`: the shell should have
- * replaced the `~` by the home folder.
+ * Returns the folder path given with the flag `name`, without trailing slashes, or undefined if the flag is absent. Throws
+ * a UsageError if the path is empty, or begins with a `~` that the shell did not expand.
  */
 export function folderFlag(call: Call, name: string, command: Command): string | undefined {
   const folder = call.flags.get(name);

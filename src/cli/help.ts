@@ -10,8 +10,8 @@ export interface CommandGroup {
 }
 
 /**
- * Makes the help command. `groups` returns all commands. It is a function, because the list does not
- * exist yet: it will contain the help command itself.
+ * Creates the `help` command. `groups` is a callback because the list of all commands includes `help` itself, and so does
+ * not exist yet.
  */
 export function makeHelpCommand(groups: () => readonly CommandGroup[]): Command {
   return {
@@ -32,7 +32,7 @@ export function makeHelpCommand(groups: () => readonly CommandGroup[]): Command 
   };
 }
 
-/** Returns the help for one command, for a group of commands with the same first word, or for kvraft. */
+/** Returns the help text for one command, for a command group such as `member`, or for the whole program. */
 export function helpOn(
   topic: Command | readonly Command[] | undefined,
   groups: readonly CommandGroup[],

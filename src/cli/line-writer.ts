@@ -50,15 +50,15 @@ export class LineWriter {
     }
   }
 
-  /** Adds a field as it is. The text must not contain tabs or line feeds. */
+  /** Adds `text` to the current line as one field, without escaping. It must not contain tabs or line feeds. */
   text(text: string): void {
     this.#beginField();
     this.#append(toUtf8(text));
   }
 
   /**
-   * Appends a line feed. If the buffer is full, writes it and returns a promise that the caller must await; it resolves
-   * with false when the output has failed. Otherwise returns undefined.
+   * Ends the current line. Returns undefined while the buffer has room. Once the buffer is full, writes it and returns a
+   * promise that the caller must await. The promise resolves with false if the output has failed.
    */
   endLine(): Promise<boolean> | undefined {
     this.#byte(lineFeed);

@@ -17,7 +17,7 @@ export class NewFile implements Pick<Output, "send"> {
   #failure: KvraftError | undefined;
   #isClosed = false;
 
-  /** Throws a KvraftError when there is a file with this name, or when it cannot be created. */
+  /** Creates the temporary file. Throws a KvraftError if that fails, or if `path` already exists. */
   constructor(path: string) {
     this.#path = path;
     this.#partPath = `${path}.part${process.pid}`;
@@ -37,7 +37,7 @@ export class NewFile implements Pick<Output, "send"> {
     }
   }
 
-  /** Makes the file durable under its final name. Throws a KvraftError if this or an earlier write has failed. */
+  /** Syncs the file to disk and gives it its final name. Throws a KvraftError on failure, or if an earlier `send` failed. */
   finish(): void {
     if (this.#failure !== undefined) throw this.#failure;
     this.#attempt(() => {

@@ -51,7 +51,7 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
  */
 export function jsonField(name: string, bytes: Bytes, encoding: Encoding): Record<string, string> {
   if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
-  // `isUtf8` is much faster for binary values than `fromUtf8Strict`, which throws and catches an error for each.
+  // Validate with `isUtf8`. `fromUtf8Strict` is much slower, because it catches an exception for every binary value.
   const isText = encoding === "bytes" && isUtf8(bytes);
   return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: toBase64(bytes) };
 }

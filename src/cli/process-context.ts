@@ -22,8 +22,8 @@ export function processContext(): Context {
       const file = openGivenFile(path);
       return file && { bytes: file.bytes, chunks: givenFileChunks(path, file) };
     },
-    // The client library is loaded only when a command needs a client. So other commands, such as `help`, start faster
-    // when kvraft runs from its source code.
+    // Import the client library lazily, so that commands without a client, such as `help`, start faster when run from
+    // source.
     openClient: async (servers, timeoutMs, clusterId) => {
       const { clientEndsOf, makeKVClient } = await import("../client/kv-client.ts");
       return makeKVClient(clientEndsOf(servers), { timeoutMs, ...(clusterId && { clusterId }) });
@@ -34,8 +34,8 @@ export function processContext(): Context {
 }
 
 /**
- * Calls `stop` on the first SIGINT or SIGTERM, and removes the handlers, so that a second Ctrl-C kills the process.
- * Returns a function that removes them earlier.
+ * Installs a one-time handler that calls `stop` on SIGINT or SIGTERM. A second signal kills the process as usual. Returns a
+ * function that uninstalls the handler.
  */
 function onInterrupt(stop: (status: InterruptStatus) => void): () => void {
   const interrupt = () => end(exitStatus.interrupted);
@@ -73,10 +73,7 @@ function processStdin(): Input {
   };
 }
 
-/**
- * Whether the descriptor is a pipe, a socket or a file, from which a command can read a value. It is none of these when
- * it is a terminal, /dev/null or closed.
- */
+/** Whether `descriptor` is a pipe, a socket or a regular file. False for a terminal, /dev/null or a closed descriptor. */
 function isPipeOrFile(descriptor: number): boolean {
   try {
     const stat = fstatSync(descriptor);

@@ -3,7 +3,7 @@ import type { Output } from "./context.ts";
 
 /** The shortest time between two updates of the progress line. */
 const redrawMs = 100;
-/** After about this many milliseconds of work, a long task lets the event loop run other work. */
+/** `runInTurns` yields to the event loop after about this many milliseconds of work. */
 const turnMs = 50;
 
 /**
@@ -19,7 +19,7 @@ export class ProgressLine {
     this.#output = output;
   }
 
-  /** Shows the text that `text` returns, unless the line was written less than `redrawMs` ago. */
+  /** Redraws the progress line with the result of `text()`. Does nothing within `redrawMs` of the previous redraw. */
   show(text: () => string): void {
     const nowMs = performance.now();
     const { isTerminal, isDumb } = this.#output;

@@ -5,8 +5,9 @@ import { resolveEndpoints } from "./endpoints.ts";
 import { failedOutcomeOf } from "./exit-status.ts";
 
 /**
- * Opens a client for the configured servers, calls `run` with it and the request timeout, and closes it. If no server
- * accepted a request, prints the addresses that were tried. Inside `repl` and `dev`, reuses their client instead.
+ * Opens a client for the configured servers, calls `run`, and closes the client. If `run` fails because no server accepted
+ * a request, prints the addresses that were tried. At the interactive prompt, `run` gets the prompt's shared client, which
+ * stays open.
  */
 export async function withClient(
   context: Context,

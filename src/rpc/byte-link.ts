@@ -26,7 +26,7 @@ import {
  */
 export interface Closing {
   readonly cause: "closed" | "ended" | "lost" | "protocol" | "full" | "refused";
-  /** The reason, for people. It begins with a small letter and has no full stop. */
+  /** A human-readable reason. It begins with a lowercase letter and has no full stop. */
   readonly text: string;
 }
 
@@ -34,8 +34,8 @@ export interface Closing {
 export const endedByPeer: Closing = { cause: "ended", text: "the other side has ended" };
 
 /**
- * The callbacks through which a `ByteLink` reports to the protocol on top of it. They are never called from inside a call
- * that the protocol makes: for example, `closed` comes after `terminate` has returned.
+ * The callbacks through which a `ByteLink` reports to its owner, the protocol on top of it. They never run during a call
+ * from the owner to the link: for example, `closed` runs only after `terminate` has returned.
  */
 export interface LinkOwner {
   /**
@@ -54,8 +54,8 @@ export interface LinkOwner {
   /** Called when the socket's send buffer was full and has room again. */
   drained?(): void;
   /**
-   * Called at the end of the input (EOF). An owner that holds an incomplete message must call `terminate`. Otherwise an
-   * outgoing connection closes at once, and an incoming one when all requests are answered or after `halfOpenMs`.
+   * Called when the peer has finished sending (EOF). If the owner holds an incomplete message, it must call `terminate`. In
+   * all other cases the link closes by itself, as `ByteLink.ended` describes.
    */
   ended?(): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
@@ -134,7 +134,7 @@ export class ByteLink implements SocketHandler {
 
   /** Limits how much input is read in one turn of the event loop. Undefined: everything is read as it arrives. */
   #turns: ReadTurns | undefined = undefined;
-  /** The remainder of a partly processed input chunk. It is not charged to the read budget (`#turns`) a second time. */
+  /** The unprocessed end of a partly processed input chunk. The whole chunk is already charged to the read budget. */
   #rest: Bytes = emptyBytes;
   /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
   #unread: Bytes[] = [];
@@ -157,10 +157,7 @@ export class ByteLink implements SocketHandler {
     return this.#options.side;
   }
 
-  /**
-   * Whether the connection is open. False as soon as it begins to close. Then `begin` returns undefined, and bytes that
-   * arrive are dropped.
-   */
+  /** False once the connection has begun to close. From then on, `begin` returns undefined and input is discarded. */
   get isOpen(): boolean {
     return this.#state === "open";
   }
@@ -177,7 +174,7 @@ export class ByteLink implements SocketHandler {
     return this.#sending.length - this.#sent + this.#output.length;
   }
 
-  /** Whether the next message may begin: the connection is open, and not too much output waits. */
+  /** Whether `begin` would succeed: the connection is open, and fewer than `outputBytesMax` bytes are queued. */
   get hasRoom(): boolean {
     return this.#state === "open" && this.queuedBytes < this.#options.outputBytesMax;
   }
@@ -201,8 +198,9 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Starts an outgoing message: append it to the returned buffer, then call `end`. Returns undefined if the connection is
-   * closing or the output buffer is full; do not call `end` then. A full buffer also drops an incoming connection.
+   * Starts an outgoing message: append it to the returned buffer, then call `end`. Returns undefined, and starts nothing,
+   * if the connection is closing or its output buffer is full. If the buffer of an incoming connection is full, also
+   * terminates that connection.
    */
   begin(): ByteWriter | undefined {
     assert(this.#messageStart < 0, "a message begins after the last one ended");
@@ -223,7 +221,8 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Update the memory accounting here if the socket's send buffer is full, because `flush` does not do it then.
+    // Normally `flush` reports the memory use to `#held`. While the socket is blocked, `flush` does nothing, so report
+    // here.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -289,10 +288,7 @@ export class ByteLink implements SocketHandler {
     this.#count();
   }
 
-  /**
-   * Bytes of memory that this connection takes: for input that was not read or is not complete, for requests that wait,
-   * and for output.
-   */
+  /** This connection's memory use in bytes: unprocessed input, unanswered requests, and the output buffers. */
   get heldBytes(): number {
     if (this.#state === "gone") return 0;
     return (
@@ -335,8 +331,8 @@ export class ByteLink implements SocketHandler {
   // ---- Reading input, with backpressure ----
 
   /**
-   * Whether the owner may read more in this turn of the event loop. Ask after every few messages. When the answer is
-   * false, return the unread bytes from `LinkOwner.read`.
+   * Whether the owner may process more input in this turn of the event loop. `LinkOwner.read` should call this every few
+   * messages, and return its unprocessed bytes as soon as the result is false.
    */
   mayReadOn(): boolean {
     const turns = this.#turns;
@@ -356,7 +352,7 @@ export class ByteLink implements SocketHandler {
     return this.#turns!.mustWait(this);
   }
 
-  /** Reads bytes that have arrived, or keeps them for later. The socket calls this. */
+  /** The socket calls this with received bytes. Passes them to the owner, or buffers them if reading is postponed. */
   data(bytes: Bytes): void {
     if (this.#options.side === "accepted") this.#hasHeard = true;
     // While closing, discard input. Input left unread in the socket would cause a TCP reset, which loses queued output.
@@ -381,7 +377,7 @@ export class ByteLink implements SocketHandler {
       this.#read(bytes);
     }
     if (this.#state === "gone" || this.isInputWaiting) return;
-    // Resume even while closing: input left unread in the socket would cause a TCP reset.
+    // Resume even while closing: closing a socket with unread input causes a TCP reset, which loses queued output.
     if (this.#isPaused) this.#socket.resume?.();
     this.#isPaused = false;
     if (this.#isPeerEnded) this.ended();
@@ -402,8 +398,8 @@ export class ByteLink implements SocketHandler {
    */
   #wait(): void {
     const unreadBytes = this.#rest.length + this.#unreadBytes;
-    // To pause a socket and to resume it takes two system calls, which is more work than a small request. So the socket is
-    // paused only when much input waits.
+    // Pause the socket only when the input buffer is full. Pausing and resuming take two system calls, which cost more than
+    // handling a small request.
     const isMuch = unreadBytes >= unreadBytesMax || this.#unread.length >= unreadChunksMax;
     if (isMuch && !this.#isPaused) {
       this.#isPaused = true;
@@ -561,7 +557,7 @@ export class ByteLink implements SocketHandler {
 
 const initialBytes = 1024;
 
-/** Clears an output buffer for reuse. Returns a new, small one instead if it has grown large, to free the memory. */
+/** Returns an empty output buffer: `writer` after clearing it, or a new one if `writer` is too large to keep. */
 function reset(writer: ByteWriter): ByteWriter {
   if (writer.length > outputKeptBytesMax) return new ByteWriter(initialBytes);
   writer.clear();

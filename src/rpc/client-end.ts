@@ -39,9 +39,9 @@ export interface ClientEndEnv {
 
 export interface ClientEndOptions {
   /**
-   * If set, connects at once and reconnects after each loss, as members do with each other. Retries use exponential
-   * backoff up to `backOffMaxMs`, with jitter from `chance`; the first may be immediate. If unset, connects only when a
-   * call needs it.
+   * If set, the `ClientEnd` connects at once and reconnects whenever the connection is lost. If unset, it connects only
+   * when a call needs a connection. The first reconnect may be immediate; later ones back off exponentially up to
+   * `backOffMaxMs`, with random jitter from `chance`.
    */
   readonly keepConnected?: { readonly chance: { int(min: number, max: number): number } };
   readonly connectTimeoutMs?: number;
@@ -52,8 +52,8 @@ export interface ClientEndOptions {
   readonly onFrame?: (frame: Frame) => void;
   readonly onConnected?: (reply: HelloReply) => void;
   /**
-   * Called when a connection is lost after `onConnected` was called for it. `text` is a sentence that names the address.
-   * `wasSilent` says that this side has given up the connection because no answers arrived. The peer may be alive.
+   * Called when an established connection is lost. `text` is an error message that includes the address. `wasSilent` is
+   * true if the peer had stopped answering pings; its process may still be running.
    */
   readonly onLost?: (text: string, wasSilent: boolean) => void;
   /**
@@ -103,8 +103,8 @@ export class ClientEnd {
   #clusterId = noId;
   #redialledAtOnceAt = Number.NEGATIVE_INFINITY;
   /**
-   * The calls that still wait for a reply. Without a connection, they wait for the next dial. They are sent when it
-   * succeeds, and fail when it fails.
+   * All unfinished calls: those that wait for a reply, and those that wait for a connection. If a dial fails, the calls
+   * that wait for a connection fail with it.
    */
   readonly #calls: PendingCalls;
   #isFlushScheduled = false;
@@ -132,12 +132,12 @@ export class ClientEnd {
     return this.#hello.clusterId;
   }
 
-  /** True if a client already owns this `ClientEnd`, or if it was closed. It cannot be given to another client then. */
+  /** Whether this `ClientEnd` is closed or already belongs to a client. A new client accepts only unused ones. */
   get isUsed(): boolean {
     return this.#cluster !== undefined || this.#closed !== undefined;
   }
 
-  /** From now on only servers of this cluster are used. Drops a connection to a server of another cluster. */
+  /** Allows only servers of `cluster` from now on. Disconnects if the current server belongs to a different cluster. */
   expectCluster(cluster: ExpectedCluster): void {
     this.#cluster = cluster;
     if (this.#connection !== undefined && this.#reply !== undefined && !cluster.admits(this.#reply.clusterId))
@@ -166,7 +166,7 @@ export class ClientEnd {
     return this.#servers;
   }
 
-  /** The cluster id that the server has sent when the last connection was made. `noId` when the server was in no cluster. */
+  /** The cluster id that the server reported in the latest successful handshake. `noId` if it had no cluster yet. */
   get clusterId(): string {
     return this.#clusterId;
   }
@@ -220,8 +220,8 @@ export class ClientEnd {
   }
 
   /**
-   * Like `call()`, but passes the result to the callback `call.resolve`. After a failure, the callback must not retry in
-   * the same turn of the event loop: a request can fail synchronously, so it could recurse for ever.
+   * Like `call()`, but passes the result to the callback `call.resolve`. A failure may be reported synchronously, so the
+   * callback must postpone any retry to a later turn of the event loop, to avoid endless recursion.
    */
   request(call: PendingCall): void {
     call.offset = -1;
@@ -236,8 +236,8 @@ export class ClientEnd {
   }
 
   /**
-   * Appends a message, which has no reply. The next `flush` sends it. Returns false, and appends nothing, when there is no
-   * connection or too much output waits.
+   * Queues a one-way message for the next `flush`; `write` appends its body. Returns false, and queues nothing, if there is
+   * no connection or the output buffer is full.
    */
   send(method: number, write: (body: ByteWriter) => void): boolean {
     const body = this.beginMessage(method);
@@ -261,8 +261,7 @@ export class ClientEnd {
   }
 
   /**
-   * Writes all messages to the socket at once. Requests need no flush: they are sent at the end of the turn of the event
-   * loop.
+   * Writes the queued one-way messages to the socket. Requests are flushed automatically, once per turn of the event loop.
    */
   flush(): void {
     this.#connection?.flush();
@@ -339,8 +338,8 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
-    // This dial may have been meant to replace an unresponsive connection. If the port is closed or the server refuses
-    // this client, that connection will never recover, so drop it.
+    // An old, unresponsive connection may still be open. If this dial found the port closed or was refused by the server,
+    // the old connection will never recover, so drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);
     for (const call of this.#calls.takeWhere(false))
       call.resolve(failure(outcome.reason, false, outcome.text));
@@ -452,9 +451,7 @@ export class ClientEnd {
     else this.#dialAtOnce(now);
   }
 
-  /**
-   * Reconnects without backoff. The result reveals whether the peer's process has exited or only the connection was reset.
-   */
+  /** Reconnects without backoff, to find out quickly whether the peer's process has exited or only the connection broke. */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;
     this.#redialledAtOnceAt = now;
@@ -472,7 +469,7 @@ export class ClientEnd {
     this.#redial = this.#env.clock.after(ms, () => this.#dial(this.#connectTimeoutMs));
   }
 
-  /** Appends the request of a call to the queue of the connection. */
+  /** Encodes `call` as a request frame and schedules a flush. Fails the call if the frame cannot be queued. */
   #request(connection: Connection<undefined>, id: number, call: PendingCall): void {
     const offset = connection.link.outgoingOffset;
     const body = connection.begin(frameKind.request, call.method, id);

@@ -18,8 +18,9 @@ import {
 /** The callbacks of a `Connection`. They are never called from inside a call that the owner makes to the connection. */
 export interface ConnectionOwner<Context> {
   /**
-   * A frame has arrived. It is valid until this method returns (see Frame). A DecodeError that is thrown here closes the
-   * connection with the cause `protocol`. So decode the whole body before you act on it.
+   * Called for each received frame. The `frame` object is reused after this method returns. If the method throws a
+   * DecodeError, the connection is closed. Decode the whole body before acting on it, so that an invalid frame has no
+   * effect.
    */
   frame(connection: Connection<Context>, frame: Frame): void;
   /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
@@ -52,7 +53,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   #isReply = false;
   /** How many frames have arrived. */
   #frameCount = 0;
-  /** What the last `checkProgress` saw: the received bytes of the incomplete frame, and the number of complete frames. */
+  /** The state at the previous `checkProgress`: `frames` complete frames had arrived, plus `bytes` bytes of the next one. */
   #checked = { bytes: 0, frames: 0 };
 
   #isSilent = false;
@@ -73,10 +74,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     return this.link.remote;
   }
 
-  /**
-   * Whether the connection is open. False as soon as it begins to close. Then `begin` returns undefined, and frames that
-   * arrive are dropped.
-   */
+  /** False once the connection has begun to close. From then on, `begin` returns undefined and input is discarded. */
   get isOpen(): boolean {
     return this.link.isOpen;
   }
@@ -105,9 +103,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Begins a frame and returns the writer to which its body is appended. `end` completes the frame. Returns undefined
-   * when the connection is closing or too much output waits. In the second case, a connection that the peer has dialled
-   * is also dropped.
+   * Starts an outgoing frame: append its body to the returned writer, then call `end`. Returns undefined if the connection
+   * is closing or its output buffer is full. If the buffer of an incoming connection is full, also terminates that
+   * connection.
    */
   begin(kind: FrameKind, method: number, requestId: number): ByteWriter | undefined {
     const output = this.link.begin();
@@ -149,7 +147,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** Sends the queued output and closes the connection gracefully. See `ByteLink.close`. */
   close(text: string, cause: "closed" | "refused" = "closed"): void {
     if (!this.isOpen) return;
-    // On an outgoing connection, send a goodbye frame first, so that the server does not wait to send pending replies.
+    // Say goodbye to the server first. Without that frame, it would keep the connection open to answer pending requests.
     if (this.link.side === "dialled" && this.#isEstablished) this.#append(frameKind.goodbye, 0);
     this.link.close({ cause, text });
   }
@@ -185,8 +183,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Sends a ping. Does nothing if the peer has half-closed the connection and cannot answer. Also does nothing while the
-   * send buffer is full: if that drains, it proves just as well that the peer is alive.
+   * Sends a ping, unless the peer has half-closed the connection and cannot answer, or the socket's send buffer is full.
+   * With a full buffer no ping is needed: the peer proves that it is alive by draining the buffer.
    */
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
@@ -258,8 +256,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Handles the frames that have arrived completely. Stops earlier when no more may be read in this turn of the event loop.
-   * Returns false when the connection was closed meanwhile.
+   * Handles the complete frames received so far, stopping early if `mayReadOn` returns false. Returns false if handling a
+   * frame closed the connection.
    */
   #readFrames(): boolean {
     let untilCheck = framesPerCheck;
@@ -279,8 +277,8 @@ export class Connection<Context = unknown> implements LinkOwner {
     if (isHello && this.#isEstablished) throw new DecodeError("a hello arrived after the first one");
     if (frame.kind === frameKind.request) this.link.requestArrived();
     if (frame.kind === frameKind.reply) this.link.heard();
-    // After a goodbye frame the client reads no more replies. Close and ignore later frames, so that it cannot keep this
-    // node busy with further requests.
+    // A client that says goodbye reads no more replies. Close the connection, so that no work is wasted on any requests
+    // that follow.
     if (frame.kind === frameKind.goodbye) return this.link.close(endedByPeer);
     if (this.#isEstablished && (frame.kind === frameKind.ping || frame.kind === frameKind.pong)) {
       if (frame.kind === frameKind.ping) this.#owedPong = frame.requestId;

@@ -14,7 +14,7 @@ import { attemptEveryMs, attemptsMax } from "./wire-limits.ts";
  * - `no-listener` the machine answers, and nothing listens on the port
  * - `hang-up`     the peer closed or reset the connection before it answered the hello
  * - `silence`     no answer arrived in time, or no route leads to the machine: the network may be cut
- * - `answer`      the peer answered the hello, and the connection may not be used
+ * - `answer`      the peer answered the hello, but with a refusal or an unusable reply
  */
 export type DialFailureKind = "no-listener" | "hang-up" | "silence" | "answer";
 
@@ -186,7 +186,10 @@ class Dial<Context> implements ConnectionOwner<Context> {
   }
 }
 
-/** Returns the reason why the connection may not be used, or undefined. */
+/**
+ * Checks the server's reply to the handshake. Returns an error text for a refusal, a wrong protocol version or a wrong
+ * cluster, and undefined if the connection is usable.
+ */
 function refusalOf(hello: Hello, reply: HelloReply): string | undefined {
   if (reply.code !== "accepted") return reply.text === "" ? `refusal "${reply.code}"` : reply.text;
   if (reply.version < hello.versionMin || reply.version > hello.versionMax)

@@ -1,8 +1,8 @@
 import { noId } from "./hello.ts";
 
 /**
- * Pins a client to one cluster: the one whose id it was given, or else that of the first server that answers. This keeps
- * the client from using a server of another cluster that takes over a member's address.
+ * Pins a client to one cluster id. The id is either configured, or learned from the first server that reports one. This
+ * protects the client when a server from a different cluster takes over a member's address.
  */
 export class ExpectedCluster {
   #clusterId: string;
@@ -17,8 +17,8 @@ export class ExpectedCluster {
   }
 
   /**
-   * Returns whether the client may use a server of this cluster. A server that is in no cluster yet is allowed, because it
-   * has no data. If the client does not expect a cluster yet, it expects this one from now on.
+   * Returns whether the client may use a server that reports `clusterId`. If no id is pinned yet, pins `clusterId`. A
+   * server without a cluster (`noId`) is always allowed, because it has no data.
    */
   admits(clusterId: string): boolean {
     if (this.#clusterId === noId) this.#clusterId = clusterId;

@@ -1,8 +1,8 @@
 /**
- * Frames. A connection carries nothing else, in both directions. Numbers are little endian.
+ * The wire format of frames. All traffic on a connection consists of frames with this layout (numbers are little endian):
  *
  *     frame     = length:u32 crc:u32 kind:u8 method:u8 group:u16 requestId:u32 body
- *     length    = bytes of body, at most frameBodyBytesMax (helloBytesMax before the hello is accepted)
+ *     length    = the size of the body in bytes, at most frameBodyBytesMax (helloBytesMax before the hello is accepted)
  *     crc       = CRC-32 of all bytes after it. The seed is `length` xor "KVRF", so the checksum covers the length, too,
  *                 and a frame of zeros is invalid
  *     kind      = request 1 | reply 2 | message 3 | hello 4 | helloReply 5 | goodbye 6 | ping 7 | pong 8
@@ -42,8 +42,8 @@ export const frameKind = {
 export type FrameKind = (typeof frameKind)[keyof typeof frameKind];
 
 /**
- * A received frame. The parser reuses this object for the next frame. Views of its bytes stay valid, but keep the whole
- * received chunk in memory, so use `copyBytes` for what you keep long.
+ * A received frame. The parser reuses this object for the next frame. A view of the body stays valid, but keeps the whole
+ * network chunk in memory. To store bytes for long, copy them with `copyBytes`.
  */
 export class Frame {
   kind: FrameKind = frameKind.message;
@@ -105,12 +105,12 @@ export class FrameParser {
     this.bodyBytesMax = bodyBytesMax;
   }
 
-  /** Bytes that have arrived and that `next` has not returned in a frame. */
+  /** The number of received bytes that `next` has not yet returned as part of a frame. */
   get partialBytes(): number {
     return this.#partialLength + this.#chunk.length - this.#offset;
   }
 
-  /** Bytes of memory of the buffer for an unfinished frame. */
+  /** The allocated size, in bytes, of the buffer that collects an incomplete frame. */
   get heldBytes(): number {
     return this.#partial.length;
   }
@@ -212,10 +212,7 @@ export class FrameParser {
     this.#offset += count;
   }
 
-  /**
-   * Returns the bytes of the last chunk that `next` has not read, and forgets them. The caller may pass them to `feed`
-   * again.
-   */
+  /** Removes and returns the unparsed rest of the current chunk. To continue parsing later, pass it to `feed`. */
   takeUnread(): Bytes {
     if (this.#chunk.length === 0) return noBytes;
     const unread = this.#chunk.subarray(this.#offset);
@@ -241,8 +238,8 @@ export class FrameParser {
 const noBytes: Bytes = new Uint8Array(0);
 
 /**
- * The buffer for an incomplete frame grows by this factor as bytes arrive, so even 24 MiB are copied only a few times. It
- * is not allocated in full at once, because a peer could announce a large frame and never send it.
+ * The buffer for an incomplete frame grows by this factor, so even a 24 MiB frame is copied only a few times. Allocating
+ * the full length at once would let a peer waste memory by announcing a large frame and never sending it.
  */
 const growth = 4;
 

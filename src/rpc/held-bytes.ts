@@ -1,6 +1,6 @@
 import { freedBytesMax } from "./wire-limits.ts";
 
-/** A connection whose memory is counted. */
+/** A connection whose memory use counts towards a shared limit (`HeldBytes`). */
 export interface Holder {
   /** Bytes of memory that the connection holds now. */
   readonly heldBytes: number;
@@ -8,8 +8,9 @@ export interface Holder {
 }
 
 /**
- * A memory limit that many connections share. When their total exceeds `bytesMax`, the largest are closed until an eighth
- * of it is free. Limits per connection are not enough, because all could be reached at once.
+ * A memory limit that many connections share. When their total exceeds `bytesMax`, the connections that use the most are
+ * closed until the total is at most 7/8 of `bytesMax`. A limit per connection is not enough, because thousands of
+ * connections could reach theirs at once.
  */
 export class HeldBytes {
   /** What error messages call this group of connections, for example "clients". */
@@ -36,7 +37,7 @@ export class HeldBytes {
     this.#holders.add(holder);
   }
 
-  /** Stops tracking a connection. It must first release all its bytes with `changed`. */
+  /** Stops tracking a connection. Before this call, the connection must subtract all its bytes by calling `changed`. */
   delete(holder: Holder): void {
     this.#holders.delete(holder);
   }
@@ -72,5 +73,5 @@ export class HeldBytes {
   }
 }
 
-/** Freed memory is added up to decide when to run the garbage collector. Amounts below this many bytes are ignored. */
+/** When a connection frees fewer bytes than this at once, they do not count towards triggering a garbage collection. */
 const countedBytesMin = 4096;

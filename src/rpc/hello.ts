@@ -1,6 +1,6 @@
 /**
- * The hello and its answer: the bodies of the first frame in each direction of a connection (the kinds hello and
- * helloReply, see frame.ts). Both keep this format in every version of the protocol.
+ * The handshake. The connecting side sends a `hello` frame, and the server answers with a `helloReply` frame. Their bodies
+ * have this format in every protocol version (`id` is 8 bytes; `bytes` is a varint length followed by that many bytes):
  *
  *     hello      = "KVRF" versionMin:u8 versionMax:u8 role:u8 purpose:u8 clusterId:id nodeId:id field*
  *     helloReply = "KVRF" code:u8 version:u8 clusterId:id nodeId:id timeMs:u53 keyBytesMax:u32 valueBytesMax:u32 field*
@@ -54,7 +54,7 @@ export type HelloPurpose = "control" | "bulk" | "client" | "form";
 
 /** A boot: one start of a node's process. The node's data folder contains a list of all its boots. */
 export interface Boot {
-  /** The position of this boot in the list in the node's data folder, from 1. */
+  /** Which start with this data folder this is: 1 for the first start, 2 for the second, and so on. */
   readonly number: number;
   /** 16 random hexadecimal digits. Each start draws new ones. */
   readonly id: string;
@@ -89,10 +89,7 @@ export interface Hello {
    * parse it before use.
    */
   readonly clientAddress?: string;
-  /**
-   * The highest feature level (set of commands and formats) that the sender supports. Absent for level 1, and for clients
-   * that support less than level 3.
-   */
+  /** The highest feature level that the sender supports. Servers omit it at level 1, and clients below level 3. */
   readonly level?: number;
   /**
    * The sender's boot id, and its term and last log index at startup. Undefined for clients, and before the cluster is
@@ -102,7 +99,7 @@ export interface Hello {
 }
 
 /**
- * The reason of a refusal.
+ * Why a server refuses a handshake. "The sender" is the side that connected.
  * - `version`   the two sides support no common version
  * - `cluster`   the sender belongs to another cluster
  * - `node`      this node does not accept the sender's node id
@@ -110,12 +107,12 @@ export interface Hello {
  * - `busy`      there are too many connections
  * - `state`     this node cannot serve the purpose of the connection now
  * - `removed`   the sender was removed from the cluster
- * - `boot`      the sender's data folder is a copy, or was set back: this node knows a later state of the sender than the
- *               one in the folder
+ * - `boot`      the sender's data folder is a copy, or was rolled back: this node has seen the sender in a newer state
+ *               than the folder holds
  * - `condemned` the same reason as `boot`, but from a leader that has committed an entry in its term. The sender then marks
  *               its data folder, so that no server ever starts on it again
  * - `level`     the sender does not support the level of the cluster, because its build is too old
- * - `unknown`   a code of a later version
+ * - `unknown`   a code from a newer version of kvraft
  */
 export type RefusalCode =
   | "version"
@@ -133,7 +130,7 @@ export type HelloCode = "accepted" | RefusalCode;
 
 export interface HelloReply {
   readonly code: HelloCode;
-  /** The reason of a refusal, for people. Empty when the hello was accepted. */
+  /** A human-readable reason why the connection was refused. Empty if it was accepted. */
   readonly text: string;
   /** The version of the protocol that both sides use from now on; 0 in a refusal. */
   readonly version: number;
@@ -244,8 +241,8 @@ export function decodeHelloReply(input: ByteReader): HelloReply {
 }
 
 /**
- * The largest timestamp that is accepted from a server, in ms: the maximum of a `Date`. A client can add the age of its
- * connection to it and still have a safe integer.
+ * The largest timestamp accepted from a server, in ms: the maximum of a `Date`. It is far enough below 2^53 that a client
+ * can add elapsed time without losing precision.
  */
 export const timeMsMax = 8_640_000_000_000_000;
 
@@ -285,7 +282,7 @@ export function firstServers(servers: string): string {
   return fromUtf8(cut(serversTag, toUtf8(servers)));
 }
 
-/** Writes a field. Leaves out an empty one, and cuts a text that is too long. */
+/** Writes an optional text field of the handshake, truncated to its maximum length. Writes nothing if `text` is empty. */
 function writeField(output: ByteWriter, tag: number, text: string): void {
   const bytes = cut(tag, Buffer.from(text, "utf8"));
   if (bytes.length === 0) return;

@@ -4,8 +4,8 @@ import { Silence } from "./silence.ts";
 import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
 
 /**
- * Pings idle accepted connections and closes those that do not answer for a minute. A machine that has lost its power or its
- * network cannot close its connections. A connection that answers may be idle for ever.
+ * Pings idle incoming connections, and closes those that do not answer for a minute. Without this, a connection from a
+ * machine that lost power or network would stay open for ever. A peer that answers the pings may stay idle without limit.
  */
 export class KeepAlive<Context> {
   readonly #clock: Clock;

@@ -40,15 +40,15 @@ import {
 export type Greeting = {
   readonly refusal?: { readonly code: RefusalCode; readonly text: string };
   /**
-   * Whether the hello contains the node id of a member. The connections of members have a memory limit of their own. All
-   * others share the limit of the clients.
+   * Whether the connecting side gave a member's node id. If so, its connection counts towards the memory limit for members;
+   * if not, towards the limit for clients.
    */
   readonly isMember?: boolean;
 } & Omit<HelloReply, "code" | "text" | "version" | Optional> &
   Partial<Pick<HelloReply, Optional>>;
 type Optional = "timeMs" | "bootId" | "servers" | "start";
 
-/** What error messages call the two kinds of callers. */
+/** The wording for each role in error messages. */
 const nouns: Readonly<Record<HelloRole, string>> = { peer: "members of the cluster", client: "clients" };
 
 /** The callbacks of a `Listener`. `frame` and `closed` are called only for connections that `greet` has accepted. */
@@ -69,8 +69,8 @@ export interface ListenerOptions {
   /** The roles (peer, client) that may connect to this port. */
   readonly roles: readonly HelloRole[];
   /**
-   * If clients and peers use separate ports: the `host:port` of the other one. It is named in the error for a connection
-   * to the wrong port.
+   * Set if clients and peers use separate ports: the `host:port` for the role that this listener does not serve. The error
+   * for connecting to the wrong port suggests this address.
    */
   readonly otherRoleAddress?: string;
   readonly helloTimeoutMs?: number;
@@ -82,11 +82,11 @@ export interface ListenerOptions {
    */
   readonly connectionsMax?: () => number;
   readonly outputBytesMax?: number;
-  /** Limits how much input of clients is read in one turn of the event loop. Without it everything is read at once. */
+  /** Limits how much input from clients is processed per turn of the event loop. Default: no limit. */
   readonly clientTurn?: ReadTurnOptions;
   /**
-   * Limits how much input of peers is read in one turn of the event loop. This is needed because any process can claim to be
-   * a peer.
+   * Limits how much input from peers is processed per turn of the event loop. Peers need a limit, too, because any process
+   * can claim to be one.
    */
   readonly peerTurn?: ReadTurnOptions;
   /** The maximum number of bytes of memory for all clients together. */
@@ -97,8 +97,9 @@ export interface ListenerOptions {
 }
 
 /**
- * Accepts connections, answers their hellos, and passes accepted connections to its owner. Invalid bytes close only the
- * connection that sent them, and write at most one log line. The constructor throws like Net.listen.
+ * Listens on a port, performs the handshake with each new connection, and passes the frames that follow to a
+ * `ListenerOwner`. A connection that sends invalid bytes is closed, with at most one log line. The constructor throws the
+ * errors of `Net.listen`.
  */
 export class Listener<Context = unknown> {
   readonly #env: { readonly net: Net; readonly clock: Clock };
@@ -128,8 +129,8 @@ export class Listener<Context = unknown> {
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
-   * The connection limits that were hit and logged. A limit is logged again only after the number of connections has
-   * fallen below half of it.
+   * The connection limits that were reached and already logged. A limit is removed from this set, and so can be logged
+   * again, when the number of connections falls below half the limit.
    */
   readonly #loggedLimits = new Set<"all" | "clients">();
   readonly #lines: RateLimitedLog;
@@ -170,8 +171,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Calls `mustClose` for each open connection of a role, and closes the connection when the result is true. Its queue is
-   * still sent, and the owner gets no more frames from it.
+   * Gracefully closes each connection with the given `role` for which `mustClose` returns true. Queued output is still
+   * sent, but further input is discarded.
    */
   closeWhere(role: HelloRole, mustClose: (connection: Connection<Context>) => boolean, text: string): void {
     this.each(role, (connection) => {
@@ -219,8 +220,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Called when a new connection exceeds the limit. Drops the oldest connection that has not completed its handshake,
-   * since the new one may come from a member. Established connections stay, even if idle.
+   * Drops the oldest connection that has not completed its handshake. Called when a new connection exceeds
+   * `connectionsMax`: always refusing the new one could lock out a member. Established connections stay, even if idle.
    */
   #makeRoom(): void {
     const [oldest] = this.#unaccepted;

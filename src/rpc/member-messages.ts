@@ -1,6 +1,6 @@
 /**
- * Requests about the members of the cluster, and their answers. Every node answers Members. Only the leader answers the
- * others.
+ * The requests that list or change the members. Any node answers Members; the other three need the leader. They have this
+ * format (`head` is the request header of request.ts):
  *
  *     Members           = head                                       answer: JSON as bytes (see below)
  *     ChangeMembers     = head, promote, remove, replace             answer: nothing, after the change is complete
@@ -11,9 +11,9 @@
  *     replace           = count varint, (old member, new member)*
  *     member            = node id, address bytes
  *
- * ChangeMembers is one change by joint consensus. It makes voters of learners, removes members, and replaces voters by
- * learners. If one part is not possible, the leader refuses the whole change with ErrMembers. A part that was done already
- * counts as possible:
+ * ChangeMembers is one change by joint consensus. It promotes learners to voters, removes members, and replaces voters by
+ * learners. If one part is not possible, the leader refuses the whole change with ErrMembers. A part is possible, or
+ * already done, under these conditions:
  *
  * - promote: the node is a learner or a voter.
  * - remove: the node is a member, or it was removed.
@@ -29,7 +29,7 @@
  *     promote  remove  replace  old id                   "a:1"        new id                   ""
  *
  * A node without data sends Join to become a learner. A member sends Join to change its record in the list of members: its
- * address for clients, its address for other members when that is another one, its level, and its name. The peer address and
+ * address for clients, its address for other members (the peer address), its level, and its name. The peer address and
  * the name may be empty. A later build may add fields after these. The JSON of Members is
  *
  *     {"clusterId": "…", "leader": "host:port" or "", "leaderId"?: "…",
@@ -44,7 +44,7 @@
  * - match: the leader knows that the member has the log up to this index.
  * - lag, lagBytes: how many entries and about how many bytes of log the member lacks.
  * - behind: the reason why a learner cannot become a voter yet.
- * - active: the leader has received anything from the member within the last election timeout.
+ * - active: the leader has received a message from the member within the last election timeout.
  *
  * During a change of the voters, `incoming` members vote only in the new configuration, and `outgoing` ones only in the old.
  *
@@ -52,7 +52,7 @@
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
-/** A node and its address, as the sender of the request knows it. An empty address stands for any address. */
+/** Identifies a member in a membership change. If `address` is not empty, the leader checks that the member has it. */
 export interface NamedMember {
   readonly nodeId: string;
   /** `host:port`, or empty. */
@@ -144,5 +144,5 @@ function readList<T>(reader: ByteReader, read: (reader: ByteReader) => T): T[] {
 
 const addressBytesMax = 512;
 const nameBytesMax = 64;
-/** Each list in a change may have at most this many entries: far more than a cluster has members. */
+/** The maximum length of each list (`promote`, `remove`, `replace`) in a request. No real cluster comes close. */
 const changedMax = 1024;

@@ -34,7 +34,7 @@ export const method = {
   watchNotice: 49,
 } as const;
 
-/** The largest number of a method that a server may forward for a client. */
+/** A server may forward a client's request only if its method number is at most this value. */
 export const clientMethodMax = 15;
 
 export type Method = (typeof method)[keyof typeof method];

@@ -27,12 +27,12 @@ export type FailureReason =
 export interface CallFailure {
   readonly ok: false;
   readonly reason: FailureReason;
-  /** Whether a part of the request may have been sent. When this is false, the request may be sent to another server. */
+  /** Whether any of the request may have reached the server. If false, retrying on another server is always safe. */
   readonly wasSent: boolean;
   readonly text: string;
 }
 
-/** The outcome of a call. `body` is not a copy. So it keeps the whole chunk of bytes in memory in which it arrived. */
+/** The outcome of a call. `body` is a view of a receive buffer, so holding it keeps that whole buffer in memory. */
 export type CallResult = { readonly ok: true; readonly body: Bytes } | CallFailure;
 
 /** An outgoing request with its timeouts and callbacks. The object may be reused once its result has been delivered. */
@@ -49,10 +49,7 @@ export interface PendingCall {
    * returns.
    */
   resolve(result: CallResult): void;
-  /**
-   * Called instead of `resolve` when the request is a mistake of the caller, for example when it is too large. `error` says
-   * what is wrong.
-   */
+  /** Called instead of `resolve` if the request cannot be encoded: `write` throws, or the body is too large. */
   reject(error: unknown): void;
   /** When the request was made, in ms of the monotonic clock. `ClientEnd.request` sets this and the next two fields. */
   startedAt: number;
@@ -66,10 +63,7 @@ export interface PendingCall {
    * waits for a connection.
    */
   offset: number;
-  /**
-   * True when the caller has given up the call. Then the request is not sent if it still waits for a connection (`offset` is
-   * -1).
-   */
+  /** Set by the caller to cancel a request that still waits for a connection. Has no effect once the request is sent. */
   readonly isWithdrawn?: boolean;
 }
 
@@ -82,7 +76,7 @@ export class PendingCalls {
   #timer: Timer | undefined = undefined;
   #timerAt = Number.POSITIVE_INFINITY;
 
-  /** `expired` is called with each call whose deadline has passed. The call was removed before that. */
+  /** When a call's deadline passes, the call is removed and passed to `expired`. */
   constructor(clock: Clock, expired: (call: PendingCall) => void) {
     this.#clock = clock;
     this.#expired = expired;
@@ -118,9 +112,7 @@ export class PendingCalls {
     return calls;
   }
 
-  /**
-   * Removes the calls that were sent, or those that were not, and returns them in the order in which they were made.
-   */
+  /** Removes and returns the sent calls if `wasSent` is true, or the unsent calls if it is false. The oldest comes first. */
   takeWhere(wasSent: boolean): PendingCall[] {
     const calls = [...this.#callById].filter(([, call]) => call.offset >= 0 === wasSent);
     for (const [id] of calls) this.#callById.delete(id);
@@ -140,8 +132,8 @@ export class PendingCalls {
   }
 
   /**
-   * Times out the calls whose deadline has passed, and sets the timer for the next deadline. It may find no such call,
-   * because a reply does not cancel the timer.
+   * Times out the overdue calls, and sets the timer for the next deadline. There may be no overdue call, because the timer
+   * keeps running when a reply arrives.
    */
   #expire(): void {
     this.#timer = undefined;

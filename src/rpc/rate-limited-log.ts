@@ -2,8 +2,8 @@ import type { Clock } from "../env/clock.ts";
 import { rateLimitedLinesMax, rateLimitedLinesMs } from "./wire-limits.ts";
 
 /**
- * A logger for events that anybody on the network can cause, which must not fill the disk. In each window of
- * `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total.
+ * Logs events that anybody on the network can cause, at a limited rate so that the log cannot fill the disk. In each window
+ * of `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total.
  */
 export class RateLimitedLog {
   readonly #clock: Clock;

@@ -2,9 +2,7 @@ import type { Clock } from "../env/clock.ts";
 
 /** A connection whose input waits for a later turn of the event loop. */
 export interface Reader {
-  /**
-   * Processes the postponed input. If the read budget runs out first, it must queue itself again with `ReadTurns.enqueue`.
-   */
+  /** Processes the postponed input. If the read budget runs out, the reader must call `ReadTurns.enqueue` again. */
   readMore(): void;
 }
 
@@ -14,16 +12,16 @@ export interface ReadTurnOptions {
   /** How many bytes of input may be read in one turn of the event loop. */
   readonly bytesMax: number;
   /**
-   * Returns the number of unanswered requests at which a connection is no longer read. Undefined turns off all
-   * backpressure. That is used between members, which could otherwise deadlock waiting for each other.
+   * Returns how many unanswered requests a connection may have before reading from it pauses. If omitted, there is no
+   * backpressure. Connections between members omit it, because two members that stop reading from each other could
+   * deadlock.
    */
   readonly openRequestsMax?: () => number;
 }
 
 /**
- * Limits the time and the bytes that a node spends on the input of clients, or of peers, in one turn of the event loop. The
- * rest of the input waits in a queue. Between two turns the process does its other work: heartbeats, timers and writes. So
- * no number of senders can keep a leader from sending its heartbeats.
+ * Limits the time and the bytes spent on network input in one turn of the event loop, so that a flood of requests cannot
+ * starve heartbeats, timers and writes. Input beyond this budget is queued for a later turn.
  */
 export class ReadTurns {
   readonly #clock: Clock;
@@ -50,7 +48,7 @@ export class ReadTurns {
     return this.#openRequestsMax?.() ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Whether the input of this connection has to wait until requests are answered, or until the peer reads its answers. */
+  /** Whether reading from `link` must pause, because it has too many unanswered requests or too much unsent output. */
   mustWait(link: { readonly openRequests: number; isBacklogged(): boolean }): boolean {
     if (this.#openRequestsMax === undefined) return false;
     return link.openRequests >= this.#openRequestsMax() || link.isBacklogged();
@@ -65,7 +63,7 @@ export class ReadTurns {
     return mayTake;
   }
 
-  /** Whether more input may be read in this turn of the event loop, because neither its time nor its bytes are used up. */
+  /** Whether this turn of the event loop has both time and bytes left in its budget for reading input. */
   hasTimeLeft(): boolean {
     if (!this.#hasBegun) this.#begin();
     if (this.#bytes >= this.#bytesMax) return false;

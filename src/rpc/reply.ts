@@ -1,5 +1,6 @@
 /**
- * The replies to requests of clients.
+ * The wire format of replies to clients. A reply is a status followed by either an answer or a refusal. The right column
+ * says when each form is used:
  *
  *     reply    = status u8 (kv/result-status.ts), answer | refusal
  *     answer   = term varint, revision varint, fields bytes, payload      status OK, ErrNoKey, and the like (`isDecided`)
@@ -13,13 +14,13 @@
  *              | page (kv/range-read.ts)                                         Range
  *              | nothing                                                         the rest
  *
- * `timeMs` is 0, except in the refusal ErrSessionEnded. There it is the leader's lease time: a clock of the cluster that
- * runs only while a leader works. The client uses it as the birth time of its next session.
+ * `timeMs` is 0, except in the refusal ErrSessionEnded. There it is the current time on the cluster's lease clock, which
+ * the client uses as the start time of its next session.
  *
- * `revision` is the oldest revision that can still be read. Only the refusal ErrCompacted has it.
+ * In a refusal, `revision` is the oldest revision that can still be read. Only ErrCompacted has it.
  *
- * `fields` is (tag u8, bytes)*. Tag 1 is the age of the state that a stale read saw: a varint of the milliseconds plus 1, or
- * 0 when the node does not know the age. Tag 2 is the wall time of the cluster, a u53.
+ * `fields` holds optional fields, each as (tag u8, bytes). Tag 1 is a varint that says how outdated a stale read may be: 0
+ * means unknown, and any other n means n - 1 milliseconds. Tag 2 is the cluster's wall-clock time, a u53.
  *
  * Unknown fields, unknown flags and bytes after a refusal are skipped, so that later versions can add some. A status is only
  * a number here. The state machine defines the meaning.
@@ -34,7 +35,7 @@ import { printable } from "./printable.ts";
 export interface Refusal {
   /** Whether the client may send the same request again, to this node or to the leader. */
   readonly retryable: boolean;
-  /** Whether the command was appended to a log. Then it may still be applied. */
+  /** Whether the command was appended to a Raft log. If so, it may still be applied despite this refusal. */
   readonly wasProposed: boolean;
   /** `host:port` of the leader, or empty. */
   readonly leader: string;
@@ -57,8 +58,8 @@ export interface AnswerHead {
    */
   readonly ageMs?: number | "unknown" | undefined;
   /**
-   * The wall time of the cluster, in ms since 1970. It comes with answers that may contain a record with an expiry, so that
-   * a client with a wrong clock can still tell the remaining time.
+   * The cluster's wall-clock time, in ms since 1970. Sent with answers that may contain an expiring key, so that the client
+   * can compute the remaining TTL even if its own clock is wrong.
    */
   readonly wallMs?: number | undefined;
 }
@@ -86,7 +87,7 @@ export function encodeAnswerHead(body: ByteWriter, status: number, head: AnswerH
   body.memory[start - 1] = body.length - start;
 }
 
-/** Reads the head of an answer. The payload is next in the reader. Throws DecodeError. */
+/** Decodes an `AnswerHead`, and leaves `reader` at the start of the payload. Throws DecodeError for invalid bytes. */
 export function decodeAnswerHead(reader: ByteReader): AnswerHead {
   const head = { term: reader.varint(), revision: reader.varint() };
   const fields = reader.bytes();

@@ -1,5 +1,5 @@
 /**
- * The head of a client request. The arguments of the request follow it.
+ * The wire format of client requests. Each request is a common header (`head`), followed by the method's arguments:
  *
  *     head    = headBytes varint, remainingMs varint, options u8, principal varint, field*
  *     options = stale 1 | mayForward 2 | isForwarded 4
@@ -9,10 +9,12 @@
  *     Range       = head, range-read              (kv/range-read.ts)
  *     IsLeader, Status, ReadIndex = head
  *
- * The node that gets a `stale` read answers it from its own state. With `mayForward` a follower passes the request on to
- * the leader. Only members send requests with `isForwarded`. The principal is the user who made the request, and 0 in
- * this version, which has no users. `headBytes` is the length of the rest of the head, so that later versions can add
- * fields.
+ * - `headBytes`: the length of the header after this field. It lets later versions add fields.
+ * - `remainingMs`: how much longer the client will wait for the reply.
+ * - `stale`: the receiving node answers the read from its own, possibly outdated, state.
+ * - `mayForward`: a follower may forward the request to the leader.
+ * - `isForwarded`: a member has forwarded the request. Clients never set this option.
+ * - `principal`: reserved for the id of a user. Always 0 in this version.
  *
  * Example, a request with 5 seconds left: 04 88 27 00 00.
  */
@@ -39,7 +41,7 @@ export function encodeRequestHead(body: ByteWriter, remainingMs: number, options
   body.varint(principal);
 }
 
-/** Reads the head of a request. The arguments are next in the reader. Throws DecodeError. */
+/** Decodes a `RequestHead`, and leaves `reader` at the request's arguments. Throws DecodeError for invalid bytes. */
 export function decodeRequestHead(reader: ByteReader): RequestHead {
   const length = reader.varint();
   if (length > reader.remaining) throw new DecodeError("a request ends inside its head");
@@ -53,7 +55,7 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   return { remainingMs, options, principal };
 }
 
-/** A flag of Get: the reply also contains the revisions `created` and `modified`, and the number of versions. */
+/** A flag of Get that also requests the key's metadata: its `created` and `modified` revisions and its version count. */
 export const withLife = 1;
 
 /** A request's timeout (`remainingMs`) is capped at one day, which keeps computed deadlines within range. */

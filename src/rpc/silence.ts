@@ -28,8 +28,7 @@ export class Silence {
     const isLate = nowMs - this.#checkedAtMs > 2 * this.#everyMs;
     this.#checkedAtMs = nowMs;
     if (hasHeard) this.#misses = 0;
-    // After a pause of this process, the bytes that arrived during the pause may not be read yet. So a late check is not
-    // counted.
+    // Ignore a late check: this process was probably paused, and the peer's bytes may still be unread in the socket.
     else if (!isLate) this.#misses++;
     return this.#misses;
   }

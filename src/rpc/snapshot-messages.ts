@@ -1,18 +1,19 @@
 /**
- * Requests that read the state of a node in pieces. Members that are far behind send them, and so do backups. Every node
- * answers them.
+ * The requests with which a lagging member or a backup downloads a snapshot, piece by piece, from any node. They have this
+ * format (`head` is the request header of request.ts):
  *
  *     OpenSnapshot   = head, flags u8 (fresh 1)           answer: version u8 (1), token, index, term, revision, bytes,
- *                                                          level varint
+ *                                                          level, [historyFloor] (all varints)
  *     ReadSnapshot   = head, token varint, number varint  answer: isLast u8, rows bytes, [rowCount varint, crc u32]
  *
  * A snapshot is the state after the log entry (index, term). It does not change while it is read. With `fresh` the node
  * first waits until the snapshot has everything that the node had applied when the request came. Otherwise the snapshot
- * is the state that is on the disk already. `bytes` is the approximate size. `token` is the number of the open snapshot.
+ * is the state that is on the disk already. `bytes` is the approximate size. `token` identifies the snapshot in
+ * ReadSnapshot. See `SnapshotHead` for `level` and `historyFloor`.
  *
- * Pieces are read in order, from number 0 on. The last piece that was read may be requested again, in case its answer was
- * lost. `rows` has the format of the store (leveldb/FORMAT.md): sorted keys with all prefixes of the replicated state.
- * Only the last piece has the fields in brackets: the number of rows, and the CRC-32 over the rows of all pieces in their
+ * Pieces are read in order, from number 0 on. The most recently read piece may be requested again, in case its answer was
+ * lost. `rows` has the format of the store (leveldb/FORMAT.md): the sorted keys of the whole replicated state.
+ * Only the last piece has `rowCount` and `crc`: the number of rows, and the CRC-32 over the rows of all pieces in their
  * order.
  *
  * The node closes a snapshot that is not read for a while. The next read gets ErrSnapshot, and the reader has to open
@@ -21,7 +22,7 @@
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
-/** The largest index, term or revision accepted in a snapshot. It leaves them room to grow within the safe integers. */
+/** The largest index, term or revision accepted in a snapshot. These counters keep growing, and must stay below 2^53. */
 const placeMax = 2 ** 52;
 /** The version of the wire format of snapshots. */
 const version = 1;
@@ -47,11 +48,11 @@ export interface SnapshotHead {
 
 export interface SnapshotPiece {
   readonly rows: Bytes;
-  /** Only in the last piece: the number of all rows, and the checksum over them. */
+  /** Only in the last piece: the row count and the CRC-32 of the whole snapshot. */
   readonly end: { readonly rowCount: number; readonly crc: number } | undefined;
 }
 
-/** A flag of OpenSnapshot: the snapshot has to contain everything that is applied now. */
+/** A flag of OpenSnapshot: the snapshot must include every entry that the node had applied when the request arrived. */
 export const freshSnapshot = 1;
 
 /** A node closes a snapshot that was not read for this time, in ms. */

@@ -7,8 +7,8 @@ export type ConnectResult =
   | { readonly ok: false; readonly reason: "unreachable" | "refused"; readonly text: string };
 
 /**
- * Connects to an address, with one dial, and sends the hello, the first message on a connection. Resolves with a
- * connected ClientEnd, which the caller has to close, or with the reason why there is no connection.
+ * Tries once to connect to an address and complete the handshake. Resolves with a connected `ClientEnd`, which the caller
+ * must close, or with the reason for the failure.
  */
 export function tryConnect(
   env: ClientEndEnv,

@@ -1,6 +1,6 @@
 /**
- * All limits of the network protocol. To reach one is an expected outcome: a request is refused or a connection is closed,
- * and memory does not grow. Names end with their unit: `Ms` is milliseconds.
+ * All limits of the network protocol. Reaching a limit is not a bug: a request is refused or a connection is closed, so
+ * that memory use stays bounded. Names end with their unit: `Ms` is milliseconds.
  */
 
 // ---- Limits on frame sizes and on the handshake ----
@@ -9,14 +9,14 @@
 export const frameHeaderBytes = 16;
 
 /**
- * The largest body of a frame, in bytes. The limit of a value is 8 MiB, and can be set to at most 16 MiB. So a value always
- * fits, with room for keys and headers.
+ * The maximum size of a frame's body, in bytes. It fits the largest value that a server can be configured to accept (16
+ * MiB), plus keys and headers.
  */
 export const frameBodyBytesMax = 24 * 1024 * 1024;
 
 /**
- * The largest body of a hello (the first message on a connection) or of its answer, in bytes. It is small because
- * anybody may send a hello: before the hello is accepted, a connection takes no more memory than that.
+ * The maximum body size of a handshake frame, in bytes. It is small so that an unidentified peer cannot make this side
+ * buffer much data.
  */
 export const helloBytesMax = 4096;
 
@@ -41,8 +41,8 @@ export const helloTimeoutMs = 5000;
 // ---- Limits on the buffered output of one connection ----
 
 /**
- * A connection takes no new frames while this many bytes of output are queued: eight values of the default maximum size.
- * The last frame may overshoot the limit.
+ * A connection refuses to queue further frames once this many bytes of output are unsent. The limit is checked before each
+ * frame, so one frame may overshoot it. It fits eight values of 8 MiB, the default maximum.
  */
 export const outputBytesMax = 64 * 1024 * 1024;
 
@@ -66,16 +66,13 @@ export const halfOpenMs = 10_000;
 
 // ---- Limits on the buffered input of one connection ----
 
-/**
- * While processing of a connection's input is postponed, up to this many bytes or chunks are buffered. Then the socket is
- * paused.
- */
+/** The most input, in bytes and in chunks, that a connection buffers for later processing before it pauses its socket. */
 export const unreadBytesMax = 64 * 1024;
 export const unreadChunksMax = 16;
 
 /**
- * A listener checks this often whether unfinished frames have grown by at least `frameProgressBytesMin`. If a frame has not,
- * its connection is dropped.
+ * At this interval, a listener drops each connection whose partly received frame has grown by less than
+ * `frameProgressBytesMin`.
  */
 export const frameProgressMs = 5_000;
 /**
@@ -100,8 +97,8 @@ export const clientBytesMax = 256 * 1024 * 1024;
 export const memberBytesMax = 128 * 1024 * 1024;
 
 /**
- * The garbage collector is called when connections have freed this many bytes. Otherwise it would free the memory of their
- * buffers too late.
+ * A garbage collection is scheduled each time connections have released this many bytes of buffers. Left to itself, the
+ * runtime would let the unused buffers pile up.
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
@@ -119,10 +116,7 @@ export const collections = 2;
  */
 export const clientConnectionsMax = 4096;
 
-/**
- * The limit of all open connections is the limit of clients plus this number. So there is room for peers, and for
- * connections whose first message (the hello) was not accepted yet.
- */
+/** The number of connections allowed on top of the client limit, for peers and for unfinished handshakes. */
 export const otherConnectionsMax = 512;
 
 /**
@@ -148,8 +142,8 @@ export const attemptsMax = 4;
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The maximum backoff before redialling an unreachable peer. Also, a lost connection is redialled without any backoff at
- * most once in this time.
+ * The maximum backoff before redialling an unreachable peer. Also the minimum interval between two immediate reconnects,
+ * which skip the backoff.
  */
 export const backOffMaxMs = 1000;
 
@@ -162,15 +156,14 @@ export const stableMs = 100;
 /** At most this many calls of one ClientEnd may wait for a connection or for a reply. A call takes a few hundred bytes. */
 export const pendingCallsMax = 16_384;
 
-/** Deadlines of calls are checked at most this often, so a call may end this much too late. */
+/** The minimum interval between two checks for timed-out calls. A call may therefore time out this many ms late. */
 export const deadlineGrainMs = 5;
 
 // ---- Ping intervals for detecting an unresponsive peer ----
 
 /**
- * An outgoing connection is checked this often, and pinged if no reply has arrived since the last check. After
- * `silentChecks` such checks in a row it is considered unresponsive, and a replacement is dialled. The first ping has had
- * 400 ms by then.
+ * An outgoing connection is checked at this interval, and pinged if no reply has arrived since the previous check. After
+ * `silentChecks` checks in a row without a reply (400 ms after the first ping), a replacement connection is dialled.
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
@@ -184,9 +177,8 @@ export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;
 
 /**
- * The receiver of a large frame sends pongs while the frame arrives. They show the sender that the receiver is alive: the
- * sender cannot send a ping before the end of its frame. The pongs begin when `unaskedPongBytesMin` bytes have arrived, and
- * are at least `unaskedPongEveryMs` apart.
+ * A peer cannot ping while it is sending a large frame, so the receiver sends unsolicited pongs to show that it is alive.
+ * They begin once `unaskedPongBytesMin` bytes of the frame have arrived, and are at least `unaskedPongEveryMs` apart.
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;

@@ -90,8 +90,7 @@ export class DevCluster {
         stdout: logFile,
         stderr: logFile,
         env: withoutSettings(process.env),
-        // Starts the server in a separate session of the operating system. Otherwise Ctrl-C at the prompt would also
-        // stop the server.
+        // Detach the server from the terminal, so that Ctrl-C at the interactive prompt does not stop it.
         detached: true,
       });
       child.exited.then(

@@ -30,7 +30,7 @@ export async function reservePorts(): Promise<DiskLock> {
 
 const noLock: DiskLock = { release: () => {} };
 
-/** Whether this process could listen on the port of 127.0.0.1. */
+/** Whether `port` is free on 127.0.0.1. Tests this by briefly listening on it. */
 export function isPortFree(port: number): boolean {
   try {
     Bun.listen({ hostname: "127.0.0.1", port, socket: { data() {} } }).stop(true);

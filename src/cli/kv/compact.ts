@@ -44,7 +44,7 @@ async function compact(client: Client, revision: number | undefined): Promise<nu
     return await client.compact(revision);
   } catch (error) {
     if (!(error instanceof KVError && error.code === "ErrRevision") || revision === undefined) throw error;
-    // `ErrRevision` means either "already compacted" or "in the future". A read at that revision gives the exact reason.
+    // The revision is either already compacted or in the future. To tell the user which, try a read at that revision.
     const problem = await client.getRecord(emptyBytes, { revision }).then(
       () => undefined,
       (reason: unknown) => (isAboutRevision(reason) ? reason.message : undefined),

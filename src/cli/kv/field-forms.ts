@@ -16,8 +16,8 @@ export function formsOf(name: string): readonly FieldForm[] {
 }
 
 /**
- * A JSON object may give a field in one of several encodings (`forms`), such as `key`, `keyBase64` or `keyHex`. Returns the
- * one for which `has` is true, or undefined. Throws a KvraftError (USAGE) if there are several.
+ * Returns which of the alternative fields in `forms` (such as `key`, `keyBase64`, `keyHex`) a JSON object uses, or
+ * undefined if none. `has` tests whether the object has a field. Throws a KvraftError (USAGE) if it uses several.
  */
 export function formOf(forms: readonly FieldForm[], has: (name: string) => boolean): FieldForm | undefined {
   const [form, second] = forms.filter(({ name }) => has(name));

@@ -156,8 +156,8 @@ async function printValues(
 }
 
 /**
- * Reads the value from any server, which may lack the newest writes. Prints the value to stdout, and its maximum age to
- * stderr.
+ * Runs `get --stale`: reads from any server, even one that lags behind the leader. Prints the value to stdout, and how
+ * outdated it may be to stderr.
  */
 async function printStale(
   context: Context,

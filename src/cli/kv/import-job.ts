@@ -7,7 +7,7 @@ import { type ImportedPut, parseRecord } from "./import-record.ts";
 
 /** A batch has at most this many keys. The servers apply it as one transaction. */
 const batchKeysMax = 500;
-/** The keys and values of a batch have at most this many bytes. A larger record is a batch of its own. */
+/** The maximum total size of the keys and values in one batch, in bytes. A record that exceeds it is sent alone. */
 const batchBytesMax = 512 * 1024;
 /** The maximum number of batches that are sent but not yet acknowledged. At this limit, reading the input pauses. */
 const batchesInFlightMax = 4;
@@ -36,7 +36,7 @@ export class ImportJob {
   nextLine: number;
   /** The number of keys imported so far. */
   keys = 0;
-  /** The number of keys skipped because they have a lease. Imported without their lease, they might never be deleted. */
+  /** The number of keys skipped because they had a lease. Leases are not imported, so such keys might never expire. */
   skipped = 0;
   readonly #inFlight: Batch[] = [];
   #puts: ImportedPut[] = [];
@@ -57,7 +57,8 @@ export class ImportJob {
     for await (const line of readLines(source)) {
       if (this.#isStopped) return;
       if (++number < this.#from || line.length === 0) continue;
-      // Parsing a long line blocks the event loop, which could make pending batches time out. Wait for them first.
+      // Wait for the pending batches before parsing a long line: parsing blocks the event loop and could make them time
+      // out.
       if (line.length > batchBytesMax) await this.#finish(number);
       const put = recordOf(line, number);
       if (put instanceof DamagedLine) {
@@ -98,7 +99,9 @@ export class ImportJob {
     while (this.#inFlight.length > 0) await this.#awaitFirst();
   }
 
-  /** Sends the buffered puts, if any, as one batch. If that makes `batchesInFlightMax` batches, waits for the oldest. */
+  /**
+   * Sends the buffered puts, if any, as one batch. If `batchesInFlightMax` batches are now in flight, waits for the oldest.
+   */
   async #send(nextLine: number): Promise<void> {
     if (this.#puts.length === 0 || this.#isStopped) return;
     const stored = this.#store(this.#puts, this.#bytes);

@@ -3,7 +3,10 @@ import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId } from "../kv/lifetime-flags.ts";
 import { withClient } from "../with-client.ts";
 
-/** Makes a command whose argument is the id of a lease. `run` resolves with false when the lease does not exist. */
+/**
+ * Creates a command that takes a lease id, such as `lease revoke`. If `run` resolves with false, the command prints "lease
+ * not found" and exits with status 1.
+ */
 export function commandOnLease(
   help: Required<Pick<Command, "name" | "foreignNames" | "summary" | "flags" | "details">>,
   run: (context: Context, call: Call, leases: Client["leases"], id: string) => Promise<boolean>,

@@ -46,7 +46,8 @@ export class ProcessGroup {
   }
 
   /**
-   * Removes the signal handlers and the watchdog shell. Call after the child exits. Its background processes keep running.
+   * Call after the child exits. Removes the signal handlers and stops the watchdog shell (see `startGuard`). Background
+   * processes that the child started keep running.
    */
   close(): void {
     for (const signal of passedSignals) process.off(signal, this.#pass);
@@ -74,8 +75,8 @@ export class ProcessGroup {
 }
 
 /**
- * Whether this process ignores SIGHUP, as under nohup. Then SIGHUP must not be forwarded: Bun resets ignored signals in a
- * child process, so the child would die.
+ * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP: a child spawned by Bun does
+ * not inherit the setting, so the signal would kill it.
  */
 function ignoresHangUp(): boolean {
   try {

@@ -99,8 +99,8 @@ async function awaitLock(
     return await acquire(stop.signal);
   } catch (error) {
     stop.signal.throwIfAborted();
-    // Turn the outcome `unknown` into `not-done`, so that the exit status shows that the user's program did not run. If the
-    // failed request did join the lock's queue, that entry expires with its lease.
+    // The lock request may have been applied, but the user's program certainly did not run, so report `not-done`. If the
+    // request left an entry in the lock's queue, that entry expires with its lease.
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;
@@ -129,8 +129,8 @@ async function runProgram(
     if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
     if (!lock.signal.aborted) return await group.exited;
     stderr.write(`kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}\n`);
-    // The lock is reported lost shortly before its TTL runs out (at the fraction `trustedShare`). Kill the child within the
-    // remaining time, before the servers can give the lock to another client.
+    // When renewals fail, the lock counts as lost after the fraction `trustedShare` of its TTL. Kill the child within the
+    // rest of the TTL, before the servers can give the lock to another client.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

@@ -55,21 +55,21 @@ export async function changeWhenCaughtUp(
 }
 
 /**
- * A requested membership change, with the user's names looked up in the list of members. `coming` lists the nodes to
- * promote, and `going` the nodes to remove.
+ * A requested membership change, with each command-line argument resolved to a node. `coming` lists all nodes to promote,
+ * and `going` all nodes to remove.
  */
 interface Found {
   readonly promote: readonly FoundNode[];
   readonly replace: readonly { readonly old: FoundNode; readonly new: FoundNode }[];
   readonly coming: readonly FoundNode[];
   readonly going: readonly FoundNode[];
-  /** The first of the wanted new voters that has not joined the cluster yet. Undefined when all have joined. */
+  /** The first server that should become a voter but has not joined the cluster yet. Undefined when all have joined. */
   readonly missing: MemberName | undefined;
 }
 
 /**
- * Finds the nodes of the wanted change in the list of members. Throws when a node to be replaced is neither a member
- * nor a recently removed node, or when several members have the same address or name.
+ * Resolves the names in a requested membership change to nodes of `list`. Throws if a name matches several members, or if a
+ * node to be replaced is neither a member nor recently removed.
  */
 function find({ promote, replace }: WantedChange, list: MemberList): Found {
   const gone = replace.find(({ old }) => findNode(list, old) === undefined);
@@ -104,7 +104,7 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
   }
 }
 
-/** Tracks the timeouts of a membership change: no leader, a new server that does not join, an unreachable learner. */
+/** Limits how long a membership change waits for a leader, for a new server to join, and for an unreachable learner. */
 class Patience {
   readonly #action: string;
   readonly #startMs = performance.now();

@@ -26,7 +26,7 @@ export function parseMemberName(text: string, command: Command): MemberName {
 export interface FoundNode {
   readonly nodeId: string;
   readonly address: string;
-  /** The text for messages: the address, with the name if the node has one. */
+  /** How messages refer to the node: by its address, plus its name if it has one. */
   readonly title: string;
   /** The node's entry in the list of members. Undefined when the node was removed from the cluster. */
   readonly member: MemberStatus | undefined;

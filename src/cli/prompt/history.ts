@@ -18,30 +18,26 @@ import type { Context } from "../context.ts";
 /** The maximum number of lines in the command history. The file is trimmed to this length when the prompt starts. */
 export const historyLinesMax = 1_000;
 
-/**
- * The maximum length of a line in the history, in UTF-16 units. Longer lines mostly contain data, and people do not
- * type them again.
- */
+/** Lines longer than this many UTF-16 units are not saved in the history. They are mostly pasted data, rarely reused. */
 const lineLengthMax = 4_096;
 
-/** The first line of each history file. kvraft never changes a file without this line, because another program made it. */
+/** The first line of a history file. A file without it is assumed to belong to another program, and is never changed. */
 export const historyMark = "#kvraft-history";
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDWR, O_WRONLY } = constants;
 
 /**
- * The history of the prompt: a file with the entered lines, oldest first. Only the user can read a new file. An
- * existing file keeps its permissions. Only a regular file that kvraft made is used, never a symbolic link or a pipe.
- * The first failure is reported, and then the prompt continues without a history.
+ * The command history of the interactive prompt, stored in a UTF-8 file: the line "#kvraft-history", followed by one line
+ * per entered command, oldest first, each at most `lineLengthMax` long.
  *
- *     history = "#kvraft-history\n", line*
- *     line    = UTF-8 text without a line feed, at most lineLengthMax units, "\n"
+ * A new file is readable only by its owner; an existing file keeps its permissions. Symbolic links, pipes and files of
+ * other programs are refused. After the first file error, a warning is printed and the file is no longer used.
  */
 export class History {
   readonly #path: string | undefined;
   readonly #warn: (text: string) => void;
   #last: string | undefined;
-  /** Whether the last line of the file has no line feed. Then `add` writes one before the next line. */
+  /** Whether the history file lacks its final line feed. If so, `add` writes one before appending. */
   #isUnfinished = false;
   #isBroken = false;
 
@@ -65,10 +61,7 @@ export class History {
     return lines.reverse();
   }
 
-  /**
-   * Adds a line at the end of the file. Several prompts can do this at the same time, because the system appends each
-   * line as a whole, after the lines that are already there.
-   */
+  /** Appends a line to the history file. Several kvraft processes can share the file, because each append is atomic. */
   add(line: string): void {
     if (line === this.#last || !isKept(line)) return;
     this.#last = line;
@@ -90,12 +83,9 @@ export class History {
   }
 }
 
-/**
- * Whether the history keeps this line. As in shells, a line that begins with a space is not kept, so that users can
- * enter a secret that is not stored.
- */
+/** Whether `line` should be saved in the history. As in shells, a leading space keeps a line out, for example a secret. */
 export function isKept(line: string): boolean {
-  // U+FFFD stands for invalid bytes that were replaced. So a line with U+FFFD is not the line that the user entered.
+  // Skip lines with U+FFFD: it replaces invalid UTF-8, so the saved line would differ from what the user entered.
   const isText = !line.includes("\n") && !line.includes("\ufffd");
   return line.trim() !== "" && !line.startsWith(" ") && line.length <= lineLengthMax && isText;
 }
@@ -110,7 +100,7 @@ export function isKept(line: string): boolean {
  * Returns undefined when no history can or should be kept:
  *
  * - $KVRAFT_HISTFILE is empty or /dev/null.
- * - The path is not valid UTF-8, and the runtime has changed it.
+ * - The path is not valid UTF-8, so the runtime cannot represent it.
  * - There is no home folder.
  */
 export function historyPath(context: Pick<Context, "environment" | "homeDir">): string | undefined {
@@ -206,7 +196,7 @@ function openOwn(path: string, flags: number): number {
   }
 }
 
-/** Replaces the history by these lines. A line that another prompt adds at the same time may be lost. */
+/** Rewrites the history file with `lines`. A line that another kvraft process appends meanwhile may be lost. */
 function replace(path: string, lines: readonly string[]): void {
   const old = openOwn(path, O_RDWR);
   const { mode } = fstatSync(old);

@@ -8,7 +8,7 @@ import { History, historyLinesMax, historyPath } from "./history.ts";
 import type { ReplSession } from "./repl-session.ts";
 
 const promptText = ">> ";
-/** The prompt for the lines of a transaction. */
+/** The continuation prompt, shown between `txn` and `end`. */
 const transactionPromptText = ".. ";
 
 /**
@@ -62,7 +62,7 @@ class Prompt {
   #open(history: string[]): Interface {
     const readline = createInterface({
       input: process.stdin,
-      // If stdout is a file, the prompt is written to stderr, because only results belong into the file.
+      // If stdout is redirected, write the prompt to stderr, so that the redirected output contains only results.
       output: this.#context.stdout.isTerminal ? process.stdout : process.stderr,
       terminal: true,
       prompt: promptText,
@@ -78,8 +78,7 @@ class Prompt {
       this.#waiting.push(line);
       if (!this.#isRunning) this.#runWaiting().catch((error: unknown) => this.#fail(error));
     });
-    // Readline reports an error when it resets a terminal that has closed. The error is ignored, because the event
-    // "close" follows.
+    // Ignore the error that readline emits when it tries to reset a closed terminal. The "close" handler below still runs.
     readline.on("error", () => {});
     readline.on("SIGINT", () => this.#interrupt());
     readline.on("close", () => {

@@ -1,6 +1,6 @@
 /**
- * Splits the lines of the prompt into words, with the quoting rules of redis-cli. A line is bytes, because keys and
- * values may be any bytes.
+ * Splits the lines of the prompt into words, with the quoting rules of redis-cli. It works on bytes, because keys and
+ * values may be binary. In this grammar, `blank` is white space, and `plain` is any byte except white space and quotes:
  *
  *     line   := blank* (word (blank+ word)*)? blank*
  *     word   := part+                    a closing quote must end the word
@@ -83,9 +83,9 @@ function isBlank(byte: number): boolean {
 }
 
 /**
- * Returns a value as text for a terminal or for a line of a list. Normally this is the value itself. The text is in quotes,
- * with escapes such as `\n` and `\xff`, if the value is not valid UTF-8, has control characters or other unsafe characters,
- * or begins with a double quote. So two different values never look the same.
+ * Formats a key or a value for display. Ordinary text is returned unchanged. Bytes that are not valid UTF-8, contain
+ * unprintable characters or begin with a double quote are quoted, with escapes such as `\n` and `\xff`. Different inputs
+ * always give different results.
  */
 export function showBytes(bytes: Bytes): string {
   return isShownAsText(bytes) ? fromUtf8(bytes) : quote(bytes);
@@ -117,11 +117,10 @@ export function quotedBytesMax(bytes: Bytes): number {
 }
 
 /**
- * Writes bytes into `target`, in quotes and with escapes. If they are not valid UTF-8, each byte that is not an ASCII
- * character gets an escape. Returns the position after the closing quote. `target` must have room for `quotedBytesMax`.
+ * Writes `bytes`, quoted and escaped, into `target` at `start`, and returns the offset after the closing quote. If `bytes`
+ * is not valid UTF-8, every non-ASCII byte is escaped. `target` needs room for `quotedBytesMax(bytes)` bytes.
  *
- * Lists of many values use this function. It is fast because it writes each escape at once, as a number of 32 bits, and
- * creates no objects.
+ * This is the hot path of long listings, so it allocates nothing and writes each escape as one 32-bit number.
  */
 export function writeQuoted(bytes: Bytes, target: DataView, start: number): number {
   const isText = isUtf8(bytes);
@@ -147,8 +146,8 @@ export function writeQuoted(bytes: Bytes, target: DataView, start: number): numb
 }
 
 /**
- * Control characters, line separators, and marks that change the direction of writing. With them, a value could move the
- * cursor, clear the screen or look like another value.
+ * Matches control characters, line separators and text-direction marks. Printed unescaped, they could move the cursor,
+ * clear the screen, or make one value look like another.
  */
 const unprintable = /[\p{Cc}\p{Zl}\p{Zp}\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/u;
 

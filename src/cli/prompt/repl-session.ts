@@ -27,7 +27,7 @@ const helpCommand = promptCommand("help", "[command]", "Show all commands, or ex
 /** All commands of the prompt. */
 export const promptCommands: readonly Command[] = [...clientCommands, helpCommand, exitCommand];
 
-/** The global flags allowed at the prompt. Flags such as --endpoints are not, because the prompt already has its client. */
+/** The global flags allowed at the prompt. Connection flags such as --endpoints are excluded: the client already exists. */
 const promptFlags = globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name));
 
 /** Describes `help` or `exit` for the parser. Its `run` is a placeholder, because `ReplSession` handles both itself. */
@@ -71,8 +71,8 @@ export class ReplSession {
   }
 
   /**
-   * Cancels the running command if it is a long one, such as `list`, `watch`, `import` or `export`. Returns false when it
-   * cannot be cancelled, like a `put` that waits for its reply.
+   * Cancels the running command, and returns whether that was possible. Long commands such as `list`, `watch`, `import` and
+   * `export` can be cancelled; a `put` that waits for its reply cannot.
    */
   stopCommand(): boolean {
     this.#isStopped ||= this.#isPrinting || this.#interrupt !== undefined;

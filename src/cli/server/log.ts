@@ -14,7 +14,7 @@ export function logTo(
 ): (level: LogLevel, line: string) => void {
   return (level, line) => {
     if (rankByLevel[level] > rankByLevel[settings.logLevel]) return;
-    // Indents all lines of the text after the first. Otherwise text from another server could look like a log line.
+    // Indent continuation lines, so that text received from another server cannot forge a log entry with a line feed.
     const text = line.replaceAll("\n", "\n  ");
     output.write(`${new Date(wallMs()).toISOString()} ${level.padEnd(5)} ${text}\n`);
   };

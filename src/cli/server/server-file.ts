@@ -15,8 +15,9 @@ export interface ServerSource {
 }
 
 /**
- * Throws a KvraftError (USAGE) when there is neither a configuration file nor the variable KVRAFT_SERVERS, or when the
- * only file was given with --config. The server would ignore that file, and might use another data folder.
+ * Throws a UsageError unless the server is configured by a file argument or by KVRAFT_SERVERS. Also throws if the file was
+ * passed with --config instead of as an argument: that flag is for clients, so the server would ignore the file and might
+ * use the wrong data folder.
  */
 export function checkSource(context: Context, call: Call, { path }: ServerSource, command: Command): void {
   if (path !== undefined) return;

@@ -6,8 +6,8 @@ import type { Context } from "../context.ts";
 import { readServerConfig, type ServerSource } from "./server-file.ts";
 
 /**
- * Reads the configuration again after SIGHUP, and gives the running server the settings that can change. When the
- * configuration has a problem, all settings stay as they are.
+ * Reloads the configuration on SIGHUP, and applies the settings that can change without a restart. If the new configuration
+ * is invalid, no setting changes.
  */
 export class ServerReload {
   readonly #context: Context;

@@ -88,7 +88,7 @@ function isSelf(join: Address, { servers, me }: ServerConfig): boolean {
 }
 
 interface RunOptions {
-  /** The address of a member of the cluster that this server joins. Undefined when it joins none. */
+  /** The address of any member of an existing cluster, through which this server joins. Undefined without --join. */
   readonly join: Address | undefined;
   readonly endsWithStdin: boolean;
 }
@@ -129,10 +129,7 @@ async function runServer(
   }
 }
 
-/**
- * Stops the server after a signal or the end of stdin. If this happens before the server has started, the server stops
- * right after its start.
- */
+/** Stops the server on a signal or when stdin closes. A stop requested during startup is delayed until startup completes. */
 class StopRequest {
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #reload: ServerReload | undefined;
@@ -144,18 +141,15 @@ class StopRequest {
   readonly #onHangUp = () => this.#hangUp();
   readonly #onInputEnd = () => this.#ask("stdin ended");
 
-  /**
-   * After SIGHUP, `reload` reads the configuration again. When `reload` is undefined, SIGHUP means that the terminal
-   * has closed, and the server stops.
-   */
+  /** If `reload` is given, SIGHUP reloads the configuration. If not, SIGHUP stops the server: its terminal has closed. */
   constructor(log: (level: LogLevel, line: string) => void, reload: ServerReload | undefined) {
     this.#log = log;
     this.#reload = reload;
   }
 
   /**
-   * Resolves with an error when `stop` of the server has failed. Then the process must end, because a server that is
-   * only partly stopped must not go on.
+   * Resolves with the error if stopping the server fails. The caller must exit, so that no half-stopped server keeps
+   * running.
    */
   get failed(): Promise<KvraftError> {
     return this.#failed.promise;

@@ -34,8 +34,8 @@ export const snapshotInspectCommand: Command = {
 };
 
 /**
- * Reads and checks the whole backup, and calls `run` when it is not damaged. For a damaged backup, writes the problem
- * to stderr and returns exit status 1.
+ * Verifies the whole backup at `path`. If it is intact, calls `run`. If it is damaged, prints the problem to stderr and
+ * returns exit status 1.
  */
 export async function withBackup(
   context: Context,

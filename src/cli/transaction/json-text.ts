@@ -107,7 +107,7 @@ class JsonTextReader {
   }
 }
 
-/** Returns where the match of a sticky pattern ends. */
+/** Matches the sticky regular expression `pattern` at `start`, and returns the offset after the match. */
 function endOf(pattern: RegExp, text: string, start: number): number {
   pattern.lastIndex = start;
   pattern.test(text);

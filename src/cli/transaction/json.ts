@@ -51,7 +51,7 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // JSON names the encoding in each field, so --hex and --base64 do not apply to it.
+    // Ignore --hex and --base64: in JSON, the field name gives the encoding, as in `keyHex`.
     this.#settings = { ...settings, encoding: "bytes" };
     this.#source = source;
   }
@@ -113,7 +113,7 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // A condition without a range needs a key argument, which `argumentsMin` does not count.
+    // A condition applies to a range or to one key. `argumentsMin` excludes the key, so add 1 if no range was given.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)
@@ -150,9 +150,7 @@ class JsonReader {
       : this.#source.at(node.line, "", () => escapeBytes(decodeArgument(text, form.encoding, name)));
   }
 
-  /**
-   * Returns the text of a scalar field, such as `operator` or `limit`; 5 and "5" give the same. Undefined if it is absent.
-   */
+  /** Returns a scalar field, such as `operator` or `limit`, as a string: both 5 and "5" become "5". Undefined if absent. */
   #plainOf(fields: Fields, name: string): string | undefined {
     const node = fields.get(name);
     if (node === undefined) return undefined;

@@ -52,8 +52,8 @@ export class TransactionSource {
       if (!(error instanceof KvraftError) || error instanceof LineError) throw error;
       if (!(error instanceof UsageError)) throw this.error(line, error.message);
       const { problem, usage = wanted } = error;
-      // Append the usage, unless the message already suggests a fix ("did you mean ...?") or the usage is only a
-      // placeholder.
+      // Append the expected syntax, unless the message already asks "did you mean ...?" or `usage` is the generic
+      // "<command>".
       const hint = problem.endsWith("?") || usage.includes("<command>") ? "" : `; wanted: ${usage}`;
       throw this.error(line, problem + hint);
     }

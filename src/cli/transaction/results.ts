@@ -57,7 +57,7 @@ function summaryOf(operation: Operation, result: OperationResult, showsChanges: 
   return operation.type === "put" ? "OK" : `${deletedBy(result)}`;
 }
 
-/** Returns the number of keys that a deletion of one key or of a range has deleted. */
+/** Returns how many keys a delete operation removed, whether it targeted one key or a range. */
 function deletedBy({ status, count }: OperationResult): number {
   return count ?? (status === "OK" ? 1 : 0);
 }

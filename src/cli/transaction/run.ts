@@ -4,7 +4,7 @@ import type { Transaction, Operation as WireOperation } from "../../kv/transacti
 import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Client } from "../context.ts";
 
-/** Sends a parsed transaction to the cluster. Returns raw `OperationResult`s, without the client's usual conversion. */
+/** Runs a parsed transaction on the cluster. Each operation's result is the `OperationResult` as the server sent it. */
 export async function runTransaction(
   client: Pick<Client, "transaction">,
   { comparisons, ifTrue, ifFalse }: Transaction,

@@ -1,5 +1,5 @@
 /**
- * The text form of a transaction. Each line is a statement, with the quotes and escapes of the prompt:
+ * Parses a transaction written as text. Each line is one statement, quoted and escaped as at the interactive prompt:
  *
  *     # Move 10 from alice to bob, if alice has exactly 100.
  *     if value alice = 100
@@ -123,7 +123,10 @@ class TextReader {
     }
   }
 
-  /** Returns the list (`then` or `else`) to add the next operation to. In the `if` section, first switches to `then`. */
+  /**
+   * Returns the branch (`then` or `else`) that receives the next operation. The keyword `then` is optional, so an operation
+   * that follows the conditions starts the `then` branch.
+   */
   #operationsOf(level: Level) {
     if (level.section === "if") level.section = "then";
     return level.section === "then" ? level.parts.ifTrue : level.parts.ifFalse;
