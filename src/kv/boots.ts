@@ -8,7 +8,7 @@
  * The store contains all boots under one key, in the format below. The command `boots` contains new boots in the same
  * format.
  *
- *     boots = count varint, (node id, number varint, boot id)*          the node whose boot was added last stands at the end
+ *     boots = count varint, (node id, number varint, boot id)*          in the order in which they were recorded
  *
  * Example, the second boot of one node: 01 1122334455667788 02 0123456789ABCDEF.
  */
@@ -16,8 +16,8 @@ import type { Bytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../lib/codec.ts";
 
 /**
- * One start of a server's process (a boot). `number` is its position in the list of starts in the server's data folder, from
- * 1. `id` is random.
+ * One start of a server's process (a boot). `number` is 1 for the first start with a data folder, 2 for the second, and so
+ * on. `id` is random.
  */
 export interface BootRow {
   readonly number: number;
@@ -25,8 +25,8 @@ export interface BootRow {
 }
 
 /**
- * The state keeps the last boot of at most this many nodes: twice the maximum number of members. Above that, it drops the
- * boot that was recorded first, which usually belongs to a removed member.
+ * The replicated state records the latest start (boot) of at most this many nodes: twice the maximum number of members.
+ * Beyond the limit, the oldest record is dropped. That record usually belongs to a removed member.
  */
 const nodesMax = 128;
 

@@ -5,14 +5,14 @@
  *     session := name bytes                                          empty: the command belongs to no session
  *              | name bytes, sequence varint, acknowledged varint, bornMs varint
  *
- * The head always has 26 bytes. The session has no fixed length. The client sends only zeros after the type. The leader
- * fills in these fields of the head before it proposes the command.
+ * The head always has 26 bytes. The session has no fixed length. The client sends zeros for the four fields from `timeMs` to
+ * `permissionRevision`. The leader fills them in before it proposes the command.
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from "../lib/codec.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
-/** The user who has sent a command, and the permissions that the leader has checked. */
+/** Identifies the user who sent a command, and the version of the permissions against which the leader checked it. */
 export interface Author {
   /** The user's numeric id. Always 0 for now, because user accounts are not implemented. */
   readonly principal: number;
@@ -26,14 +26,15 @@ export interface Author {
 export const nobody: Author = { principal: 0, userGeneration: 0, permissionRevision: 0 };
 
 /**
- * The position of a command in a session. A session is the numbered commands of one client (section 6.3 of the Raft thesis).
+ * Identifies a command by its client's session and its sequence number, so that servers can recognize a retry (section 6.3
+ * of the Raft thesis).
  */
 export interface SessionStamp {
   /** The session's id. The client chooses it at random, so that servers can recognize a retry even of the first command. */
   readonly name: string;
   /** 1 for the session's first command, which opens the session. */
   readonly sequence: number;
-  /** The client has the results of all commands up to this number: the servers may forget them. */
+  /** The client has received the results up to this sequence number, so the servers may discard those results. */
   readonly acknowledged: number;
   /** When the session was created, in ms on the cluster's lease clock. The client got this time from a server. */
   readonly bornMs: number;

@@ -2,7 +2,7 @@
  * A command: the content of a log entry, which every replica applies in log order.
  *
  *     command := head, session (command-head.ts), body
- *     body    := that of the type, in the folder `commands`
+ *     body    := depends on the command's type: see the folder `commands`
  *
  * Examples, put "a" = "bc" outside of a session at time 0; and a clock command at time 1 that sets the wall time to 300:
  *
@@ -48,7 +48,8 @@ export type Command =
 
 /**
  * The type of an encoded command. A transaction that uses leases or expiry is encoded as `timed-transaction`, so that the
- * type byte alone determines which feature level a command needs. An older server can then reply that it is too old.
+ * type byte alone determines which feature level a command needs. A server that predates leases sees an unknown type, and
+ * asks to be upgraded.
  */
 type EncodedType = Command["type"] | "timed-transaction";
 
@@ -150,7 +151,7 @@ export function compactCommand(revision: number, timeMs: number): Bytes {
   return writer.take();
 }
 
-/** Returns the encoded command with which a client renews from 1 to `renewalsMax` leases. */
+/** Encodes a client's command to renew leases. `leases` must contain between 1 and `renewalsMax` ids. */
 export function renewCommand(leases: readonly string[]): Bytes {
   const ids = new ByteWriter();
   for (const id of leases) ids.id(id);

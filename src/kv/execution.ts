@@ -6,8 +6,8 @@ import type { Result } from "./result.ts";
 export type OnChange = (key: Bytes, value: Bytes | undefined, lifetime: Lifetime) => void;
 
 /**
- * Converts bytes into steps, the unit of work after which long commands yield to the event loop. Reading or writing this
- * many bytes costs as much as visiting one key.
+ * Long commands measure their work in steps, to decide when to yield to the event loop. Visiting one key is one step, and so
+ * is reading or writing this many bytes.
  */
 export const stepBytes = 4096;
 
@@ -20,7 +20,10 @@ export interface Execution {
   step(): boolean;
   /** How many bytes were read from the store so far. */
   readonly readBytes: number;
-  /** Writes the command's changes to the state. Call after the last `step`, with `State.clockMs` already advanced. */
+  /**
+   * Writes the command's changes to the state. Before the call, run all steps and advance `State.clockMs` to the command's
+   * timestamp.
+   */
   finish(changed: OnChange): Result;
   /** How much work `finish` has done, in steps (one step is like visiting one key). Valid after `finish`. */
   readonly finishSteps: number;

@@ -11,7 +11,7 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly bytes: number;
 }
 
-/** Creates an entry that is not in a list yet. Pass it to `KeptPayloads.add`. */
+/** Creates the list node that tracks one result payload kept for retries. Pass the node to `KeptPayloads.add`. */
 export function newPayload<Owner>(
   owner: Owner,
   sequence: number,
@@ -29,7 +29,7 @@ export class KeptPayloads<Owner> {
   readonly #inOrder = new LinkedList<KeptPayload<Owner>>();
   #bytes = 0;
 
-  /** Bytes of memory of all payloads, with `keptPayloadOverheadBytes` for each. */
+  /** The memory that all tracked payloads use, in bytes, including `keptPayloadOverheadBytes` per payload. */
   get bytes(): number {
     return this.#bytes;
   }

@@ -52,7 +52,7 @@ export function decodeKeyRecord(reader: ByteReader): KeyRecord {
   );
 }
 
-/** Decodes the optional lease and expiry time of a key's record. Returns `endless` without them. Throws DecodeError. */
+/** Decodes the optional lease and expiry time of a key's record. Returns `endless` if it has neither. Throws DecodeError. */
 export function decodeLifetime(reader: ByteReader): Lifetime {
   if (reader.source[reader.offset] !== lifetimeMark) return endless;
   const start = reader.pass(1);
@@ -82,7 +82,10 @@ export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) =>
   return cutter.kept();
 }
 
-/** A reader that builds a copy of its input without lease and expiry fields. `decodeLifetime` marks them with `cutFrom`. */
+/**
+ * A `ByteReader` that removes the lease and expiry fields from a message. While the message is decoded, `decodeLifetime`
+ * reports each such field to `cutFrom`. Afterwards, `kept` returns the remaining bytes.
+ */
 class LifetimeCutter extends ByteReader {
   readonly #parts: Bytes[] = [];
   #partStart = 0;

@@ -15,7 +15,7 @@ import { DecodeError } from "../lib/codec.ts";
 
 /** The first byte of the keys of events: see history/event-row.ts. */
 export const eventPrefix = 0x65;
-/** The first bytes of the keys of leases and of their attached keys: see lease/lease-rows.ts. */
+/** The key prefixes of two kinds of store rows: leases, and keys attached to a lease. See lease/lease-rows.ts. */
 export const leasePrefix = 0x6c;
 export const attachedPrefix = 0x61;
 /** The first byte of the keys of the expiry index: see expiry/expiry-index.ts. */
@@ -27,7 +27,7 @@ export const bootsKey: Bytes = toUtf8("b");
 export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
-/** Keys from this one on are not part of the replicated state. They come after all other keys. */
+/** The prefix of store keys that are private to this node and not replicated. They sort after all replicated keys. */
 export const localPrefix: Bytes = toUtf8("x");
 
 /** Returns the key in the store for a client's key: `k`, then the client's key, which may be empty. */
@@ -38,7 +38,7 @@ export function userKey(key: Bytes): Bytes {
   return prefixed;
 }
 
-/** The first key of the store after all keys of clients. */
+/** The exclusive upper bound of the store keys that hold clients' data. */
 export const userKeysEnd: Bytes = new Uint8Array([userByte + 1]);
 
 export function sessionKey(name: string): Bytes {
@@ -46,8 +46,8 @@ export function sessionKey(name: string): Bytes {
 }
 
 /**
- * Returns the name of the session whose record has this key; undefined for another kind of key. The decoding is strict,
- * because the usual one would drop a byte order mark at the start of the name.
+ * Extracts the session name from a store key made by `sessionKey`. Returns undefined for any other key. Uses
+ * `fromUtf8Strict`, because the default UTF-8 decoder would drop a byte order mark at the start of the name.
  */
 export function sessionNameOf(key: Bytes): string | undefined {
   if (key[0] !== sessionByte) return undefined;

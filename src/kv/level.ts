@@ -16,7 +16,8 @@ export const leaseLevel = 3;
 export const testLevel: number = supportedLevel + 1;
 
 /**
- * Throws a KvraftError (LEVEL) if the feature level `level` is above `supported`. `what` names its owner in the message.
+ * Throws a KvraftError (LEVEL) if the feature level `level` is above `supported`. `what` is the subject for the error
+ * message, for example "the stored state".
  */
 export function checkLevel(what: string, level: number, supported: number): void {
   const problem = problemOfLevel(what, level, supported);

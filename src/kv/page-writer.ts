@@ -47,7 +47,7 @@ export function writePage(
   output.bytes(rangeReadBytes({ ...read, revision: at, limit, ...rest }));
 }
 
-/** Whether a page that has visited `visits` keys and has `bytes` bytes may visit one more key. */
+/** Whether a range read may scan another key for its current page, after scanning `visits` keys and writing `bytes`. */
 export function mayVisit(visits: number, bytes: number, limits: PageLimits): boolean {
   if (visits === 0) return true;
   if (visits >= visitsMax || bytes >= limits.bytesMax) return false;
@@ -83,8 +83,8 @@ class PageWriter {
   }
 
   /**
-   * Writes this page's rows. Returns the changes to the request that make it fetch the next page, such as the remaining
-   * range. Returns undefined after the last page.
+   * Writes this page's rows. Returns the fields in which the request for the next page differs from the current request,
+   * such as the remaining key range. Returns undefined if this is the last page.
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;
@@ -198,7 +198,7 @@ class PageWriter {
   }
 }
 
-/** Returns the first key after `key`. */
+/** Returns the smallest possible key that sorts after `key`: `key` followed by a zero byte. */
 function keyAfter(key: Bytes): Bytes {
   const after = new Uint8Array(key.length + 1);
   after.set(key);

@@ -9,7 +9,8 @@
  *     row        := 1, key bytes, [record]                    without a record when only keys are read
  *                 | 2, key bytes, revision varint             only among versions: the key was deleted at this revision
  *
- * `revision` in a page is the revision of the state that the page was read from. `next` is a range-read.
+ * `revision` in a page is the revision of the state that the page was read from. `next` is the encoded request for the next
+ * page. `RangeRead` and `Page` explain the remaining fields.
  *
  * Example, all records of the present state, in pages of at most 256 KiB: 00 00 00 00 80 80 10 00 00.
  */
@@ -64,8 +65,8 @@ export interface Page {
 /** One `RangeRead` may list at most this many keys. To read more, send several requests with the same revision. */
 export const listKeysMax = visitedKeysMax;
 /**
- * The maximum size of an encoded `RangeRead`. A reply contains the request for the next page, and must still have room for
- * the largest record.
+ * The maximum size of an encoded `RangeRead`. The limit is needed because each reply embeds the request for the next page,
+ * and must fit both that request and a record of the maximum size.
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 

@@ -1,6 +1,5 @@
 /**
- * How a request ended. Messages and stored results contain the position of a status in this list, so a position never
- * changes.
+ * How a request ended. A status is sent and stored as its index in this list, so never reorder the list.
  *
  * - `OK`
  * - `ErrNoKey`          the key does not exist: a negative answer, not a failure

@@ -7,9 +7,9 @@
  * command with the next number. A repeated command gets the original result. A session ends when it had no command for
  * `sessionLifeMs`. When the table is full and another session opens, the session whose last command is the oldest ends, too.
  *
- * When a session ends, the table forgets it. A late copy of its first command must not open it again, because the command
- * would be applied a second time. So a session opens only if it was born at most `sessionLifeMs` ago. It must also be
- * younger than every session that was removed from a full table.
+ * The table forgets a session that has ended. If a late retry of the first command could reopen the session, that command
+ * would be applied twice. To prevent this, a session opens only if its creation time (`bornMs`) is at most `sessionLifeMs`
+ * ago, and is later than that of every session evicted from a full table.
  */
 import { assert } from "../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
@@ -27,7 +27,7 @@ import {
   sessionsMax,
 } from "./state-limits.ts";
 
-/** A result as its session keeps it. The payload is undefined when it was too long, or was dropped to make room. */
+/** A command's result, kept to answer retries. `payload` is undefined if it was too long, or was dropped to free memory. */
 interface KeptResult {
   readonly status: Status;
   readonly revision: number;
@@ -41,7 +41,7 @@ interface Session {
   readonly bornMs: number;
   /** When the session's last command was applied, in ms on the cluster's lease clock; at least `bornMs`. */
   activeMs: number;
-  /** The log index of the last command. `load` sorts the sessions by it. */
+  /** The log index of the session's last command. `load` uses it to restore the least-recently-used order of sessions. */
   activeIndex: number;
   /** Sequence number of the last command that was applied. */
   last: number;
@@ -72,7 +72,7 @@ export interface SessionChange {
   readonly record: Bytes | undefined;
 }
 
-/** Opening a session removes up to this many expired ones: enough to shrink the table, and few enough to stay fast. */
+/** Each time a session opens, up to this many expired sessions are removed. The limit keeps that cleanup short. */
 const expiredPerOpening = 8;
 
 /**
@@ -92,11 +92,11 @@ const outOfOrder: Admission = { kind: "refuse", status: "ErrOutOfOrder" };
 
 export class SessionTable {
   readonly #sessions = new Map<string, Session>();
-  /** All sessions, in the order of their last commands. */
+  /** All sessions, the least recently used first. */
   readonly #byActivity = new LinkedList<Place>();
   /**
-   * Sessions with changes that are not stored yet. This includes ended sessions whose record must still be deleted. If a
-   * new session reuses such a name, it comes later in the list, so its record is written after the deletion.
+   * Sessions with changes that are not stored yet. This includes ended sessions whose record must still be deleted. A new
+   * session that reuses an ended session's name comes later in the list, so the deletion cannot erase the new record.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
@@ -123,8 +123,8 @@ export class SessionTable {
   }
 
   /**
-   * Returns what to do with a command now: apply it, refuse it, or repeat the result of a duplicate. `stamp` contains the
-   * command's session and its number there. Changes nothing.
+   * Returns what to do with a command now: apply it, refuse it, or repeat the result of a duplicate. `stamp` gives the
+   * command's session and sequence number. Changes nothing.
    */
   admit(stamp: SessionStamp, principal: number, clockMs: number): Admission {
     const session = this.#sessions.get(stamp.name);
@@ -289,11 +289,16 @@ const sessionVersion = 2;
 const goneMark = 1;
 
 /**
- *     session := version u8 (2), principal, bornMs, activeMs, activeIndex, last, first: varints, results of first .. last
+ * Encodes a session for the store, together with the results that it keeps for retries:
+ *
+ *     session := version u8 (2), principal varint, bornMs varint, activeMs varint, activeIndex varint,
+ *                last varint, first varint, result*
  *     result  := status u8, revision varint, payload
- *     payload := 0                                             the command has returned nothing
- *              | 1                                             the session has not kept the payload
- *              | length + 1 varint, log index varint, bytes
+ *     payload := 0                                     the command returned no payload
+ *              | 1                                     the payload was dropped
+ *              | size varint, logIndex varint, data    `data` has `size - 1` bytes; `logIndex` is that of the command
+ *
+ * `first` and `last` are the sequence numbers of the oldest and the newest kept result. `Session` has the remaining fields.
  */
 function encodeSession(session: Session): Bytes {
   const writer = new ByteWriter(32 + 8 * session.results.length);

@@ -1,6 +1,6 @@
 /**
- * Limits of the replicated state. With different limits, two replicas would apply the same command in different ways. So the
- * limits are constants, and no options of a node.
+ * Limits of the replicated state. They are not configurable, because replicas with different limits would apply the same
+ * command differently.
  */
 
 /** A client's session expires after this many ms without a command, measured on the cluster's lease clock. */
@@ -23,27 +23,27 @@ export const sessionNameBytesMax = 64;
  * without this limit a single timestamp near 2 ** 53 would make all later time arithmetic inexact.
  */
 export const commandTimeMsMax = 8_640_000_000_000_000;
-/** The largest `Result.payload` that a session keeps for retries. If it is larger, a retry gets ErrResultGone. */
+/** The largest `Result.payload` that a session keeps, in bytes. Retrying a command with a larger one gives ErrResultGone. */
 export const keptPayloadBytesMax = 1024;
 /**
  * The memory limit for the result payloads that all sessions keep for retries, including `keptPayloadOverheadBytes` for
  * each. Above it, the oldest payloads are dropped.
  */
 export const keptPayloadsBytesMax = 32 * 1024 * 1024;
-/** About how many bytes of memory a result payload that is kept for retries takes in addition to its own bytes. */
+/** The estimated bookkeeping memory, in bytes, for each result payload that a session keeps for retries. */
 export const keptPayloadOverheadBytes = 128;
 /**
- * The maximum number of keys that one transaction may visit. A comparison or an operation on one key visits one key. On a
- * range, it visits each existing key, and each key that this transaction has deleted before. Tombstones in the store are
- * not counted, because each replica purges them at a different time.
+ * The maximum number of keys that one transaction may visit. A comparison or an operation on one key visits one key. A scan
+ * of a range visits each existing key in the range, plus each key there that the same transaction has deleted. Tombstones in
+ * the store are not counted, because each replica purges them at a different time.
  */
 export const visitedKeysMax = 10_000;
 /**
- * The maximum number of bytes of values that one transaction may read from the store, also for its comparisons. Reading
- * that much takes about 30 ms.
+ * One transaction may read at most this many bytes of values from the store, including the reads for its comparisons.
+ * Reading that much takes about 30 ms.
  */
 export const readBytesMax = 64 * 1024 * 1024;
-/** The maximum number of bytes of keys and values that one transaction may change: twice the default limit of a value. */
+/** One transaction may change at most this many bytes of keys and values. That is twice the default maximum value size. */
 export const changedBytesMax = 16 * 1024 * 1024;
 /** The maximum number of bytes that one transaction may return, chosen so that its result fits into one reply. */
 export const returnedBytesMax = 16 * 1024 * 1024;
@@ -60,21 +60,22 @@ export const ttlMsMin = 10;
 export const ttlMsMax = 3653 * 86_400_000;
 /** At most this many leases exist at the same time. Each takes about 200 bytes of memory. */
 export const leasesMax = 500_000;
-/** The maximum number of keys of one lease. One command must be able to delete them all. */
+/** At most this many keys may be attached to one lease, so that a single command can delete them all when the lease ends. */
 export const leaseKeysMax = visitedKeysMax;
-/** About how many bytes of memory a key of a lease takes in addition to its own bytes. */
+/** The estimated bookkeeping memory, in bytes, for each key that is attached to a lease. */
 export const attachedOverheadBytes = 128;
-/** The maximum number of bytes of the keys of one lease, with `attachedOverheadBytes` for each. Values do not count. */
+/** The maximum total size of the keys attached to one lease. A key's size is its length plus `attachedOverheadBytes`. */
 export const leaseKeyBytesMax = 8 * 1024 * 1024;
 /**
- * The maximum bytes of the keys of all leases, with `attachedOverheadBytes` for each. Replicas hold these keys in memory.
+ * The maximum total size of all keys that have a lease. Every replica holds these keys in memory. A key's size is its length
+ * plus `attachedOverheadBytes`.
  */
 export const attachedBytesMax = 128 * 1024 * 1024;
 /** One command renews at most this many leases. That takes about 2 ms. */
 export const renewalsMax = 1024;
 /**
- * The maximum number of leases and keys that one `expire` command may process. Its last lease may exceed the limit, because
- * a lease is always deleted with all its keys.
+ * The maximum number of leases and keys that one `expire` command may process. The command can overshoot on the last lease
+ * that it removes, because a lease and all its keys are always deleted together.
  */
 export const expireCountMax = 4096;
 /** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */

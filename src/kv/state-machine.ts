@@ -41,7 +41,7 @@ import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State } from "./state.ts";
 import type { Store } from "./store.ts";
 
-/** The commands that may take long. */
+/** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
 type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "expire" }>;
 
 /** A long command that is being applied. */
@@ -64,8 +64,8 @@ const sliceSteps = 256;
  * carries its time, and this time never goes back.
  *
  * The keys of clients are written to the store when they are applied. The rest of the state (sessions, revision, clock) is
- * in memory. `save` writes it to the store right before every flush, which brings the changes of the store to the disk. So
- * the state on the disk is always the complete state after one log entry.
+ * in memory. `save` writes that part to the store right before the store flushes to disk. The disk therefore always holds a
+ * complete state, as of a single log index.
  */
 export class StateMachine {
   readonly #state: State;
@@ -87,8 +87,8 @@ export class StateMachine {
   }
 
   /**
-   * Reads the state from the store again, after the content of the store was replaced by another state. `applied` is the
-   * index of the last log entry that was applied to the new state. Throws the same errors as the constructor.
+   * Reads the state from the store again, after a snapshot has replaced the store's content. `applied` is the index of the
+   * last log entry that was applied to the new state. Throws the same errors as the constructor.
    */
   reload(applied: number): void {
     const state = this.#state;
@@ -150,7 +150,7 @@ export class StateMachine {
     return this.#findRow((row) => row.timeMs <= timeMs);
   }
 
-  /** Returns roughly when `revision` was written, in ms on the cluster's lease clock. It must not be compacted away. */
+  /** Returns roughly when `revision` was written, in ms on the cluster's lease clock. Requires an uncompacted revision. */
   timeOf(revision: number): number {
     return this.#state.events.timeOf(revision) ?? this.clockMs;
   }
@@ -170,8 +170,8 @@ export class StateMachine {
   }
 
   /**
-   * Add this to a lease clock reading to get the wall time, in ms. Only the command `clock` changes it, so it is the same
-   * on all replicas.
+   * The cluster's wall time minus its lease time, in ms. Only the command `clock` changes this offset, so all replicas agree
+   * on it.
    */
   get wallOffsetMs(): number {
     return this.#state.wallOffsetMs;
@@ -216,10 +216,10 @@ export class StateMachine {
 
   /**
    * Applies the command of entry `index`, and returns its result. Returns undefined if a long command has paused, with the
-   * state still unchanged. Then call `continueCommand` until it returns a result, before applying anything else.
+   * state still unchanged. In that case, call `continueCommand` until it returns a result, before applying anything else.
    *
-   * Throws FORMAT, which stops the node, if the command cannot be decoded. Skipping it would make this replica diverge from
-   * newer builds that can apply it.
+   * Throws FORMAT, which stops the node, if the command cannot be decoded. Skipping the command would make this replica
+   * diverge from newer builds that can apply it.
    */
   applyCommand(index: number, data: Bytes): Result | undefined {
     this.#checkNext(index);
@@ -255,10 +255,7 @@ export class StateMachine {
     return this.#run(this.#running);
   }
 
-  /**
-   * Applies a configuration entry, the list of the members. The store keeps its bytes, so that a node that copies this state
-   * also gets the list.
-   */
+  /** Applies a configuration entry (the member list) by writing it to the store, so that snapshots include the list. */
   applyConfiguration(index: number, data: Bytes): void {
     this.#checkNext(index);
     this.#advance(index);
@@ -305,9 +302,9 @@ export class StateMachine {
   }
 
   /**
-   * Yields the events from `revision`, which must be above `compactRevision`, to the revision that is current at the call.
-   * Exhaust the generator or call `return`: until then it pins files of the store. Throws a KvraftError (CORRUPTION) if
-   * events are missing.
+   * Yields the events from `revision` up to the current revision. `revision` must be above `compactRevision`. The generator
+   * pins files of the store, so run it to the end or call its `return`. Throws a KvraftError (CORRUPTION) if events are
+   * missing.
    */
   eventsFrom(revision: number): Generator<Event, void, undefined> {
     const { events, revision: last } = this.#state;
@@ -315,16 +312,16 @@ export class StateMachine {
   }
 
   /**
-   * Returns what to do with this command of a user now: apply it, refuse it, or repeat the result of a duplicate. A leader
-   * asks before it proposes the command.
+   * Checks a command against its session, and returns whether to apply it, refuse it, or repeat its earlier result. Changes
+   * nothing. The leader calls this before it proposes the command.
    */
   admit(stamp: SessionStamp, principal: number): Admission {
     return this.#sessions.admit(stamp, principal, this.#state.clockMs);
   }
 
   /**
-   * Writes the part of the state that is in memory to the store, but at most `sessionsMax` sessions. Returns whether the
-   * store contains the whole state now. If not, the caller calls again, and may apply entries in between.
+   * Writes the in-memory part of the state to the store. One call writes at most `sessionsMax` changed sessions. Returns
+   * true when everything is written. After false, call again; applying entries between the calls is allowed.
    */
   save(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     const { store, level, revision, clockMs, wallOffsetMs, events } = this.#state;
@@ -468,10 +465,12 @@ interface Meta {
 }
 
 /**
- * meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
- *            hash u32, [history], [expiry]
- * history := compactRevision varint, historyBytes varint            from level 2 on
- * expiry  := walkFrom bytes                                         from level 3 on
+ * Encodes `Meta`, the record in which the store keeps the state's level, revision, clocks and hash:
+ *
+ *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
+ *                hash u32, [history], [expiry]
+ *     history := compactRevision varint, historyBytes varint            from level 2 on
+ *     expiry  := walkFrom bytes                                         from level 3 on
  *
  * New fields are written only from their feature level on, so older builds can read the record until the level rises.
  */
@@ -494,8 +493,7 @@ export function encodeMeta(meta: Meta): Bytes {
 
 /**
  * Returns the stored level, revision, clock and hash of the state, or those of an empty database. Throws LEVEL when the
- * level is above `supported`. The level is checked before the rest is read, because a higher level may have changed the
- * format of the rest.
+ * level is above `supported`. The level is checked first, because a higher level may encode the later fields differently.
  */
 export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);

@@ -44,7 +44,8 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Converts a command's lease clock timestamp to wall time, in ms since 1970. A timestamp below `clockMs` is raised to it.
+ * Returns the wall time at which a command takes effect, in ms since 1970. `timeMs` is the command's timestamp on the lease
+ * clock. That clock never goes back, so the state's `clockMs` is used if it is later.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

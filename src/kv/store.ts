@@ -12,20 +12,20 @@ export interface Store {
   versions(key: Bytes, options?: AtSequence): Iterable<KeyVersion>;
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void;
   delete(key: Bytes, sequence: number): void;
-  /** Makes `sequence` the oldest sequence number at which the store can be read. Never lowers that bound. */
+  /** Allows the store to discard the history before `sequence`. Ignored if an earlier call passed a higher number. */
   raiseHistoryFloor(sequence: number): void;
   /** With `showsDeletions` the iterator also visits deleted keys. Otherwise it skips them. */
   newIterator(options?: AtSequence & StoreIteratorOptions): StoreIterator;
 }
 
-/** Reads the state right after the change with this sequence number. Without it, reads the present state. */
+/** A read option: read the store as it was right after the change `sequence`. By default, reads see the present state. */
 export interface AtSequence {
   readonly sequence?: number;
 }
 
 export interface StoreIteratorOptions {
   readonly showsDeletions?: boolean;
-  /** Recycles the iterator's buffers, for long scans. Its keys and values become invalid when it is closed. */
+  /** Recycles buffers to speed up long scans. The returned keys and values become invalid when the iterator is closed. */
   readonly reusesMemory?: boolean;
 }
 

@@ -1,4 +1,7 @@
-/** boots := boots bytes, in the format of ../boots.ts. Only a leader proposes this command, and never in a session. */
+/**
+ * The body of a `boots` command is one length-prefixed byte string: a list of server starts, encoded as in ../boots.ts. Only
+ * a leader proposes this command, and never in a client's session.
+ */
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";

@@ -1,10 +1,10 @@
-/** clock := wallMs varint. Only a leader proposes this command, and never in a session. */
+/** The body of a `clock` command is `wallMs`, a varint. Only a leader proposes this command, never in a session. */
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead, checkTime } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Sets the cluster's wall clock. The state stores it as an offset from the lease clock, which commands advance. */
+/** Sets the cluster's wall clock. The wall time is stored as an offset from the lease clock, so both advance together. */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";
   /** The wall time at which the leader proposed this command, in ms since 1970. */

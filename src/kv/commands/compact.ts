@@ -1,6 +1,8 @@
 /**
- * compact := revision varint            0 stands for the present revision
- * payload := revision varint            the oldest revision that can be read now
+ * The encoded body of a `compact` command, and the payload of its result:
+ *
+ *     compact := revision varint            0 stands for the present revision
+ *     payload := revision varint            the oldest revision that can be read now
  */
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";

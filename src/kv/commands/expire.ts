@@ -1,6 +1,10 @@
 /**
- * expire  := upToMs varint, count varint       Only a leader proposes this command, and never in a session.
- * payload := hasMore u8                        1: more leases or keys are due than the command could look at
+ * The encoded body of an `expire` command, and the payload of its result:
+ *
+ *     expire  := upToMs varint, count varint       see `ExpireCommand`
+ *     payload := hasMore u8                        1 if the command reached its work limit, and another one is needed
+ *
+ * Only a leader proposes this command, and never in a client's session.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
@@ -9,7 +13,10 @@ import { expireCountMax } from "../state-limits.ts";
 /** Deletes expired leases and expired keys: see ../expiry/expire-execution.ts. */
 export class ExpireCommand extends CommandHead {
   readonly type = "expire";
-  /** The cutoff for expired keys, in ms since 1970. It is capped at the cluster's wall time when the command is applied. */
+  /**
+   * Keys that expire at or before this time (ms since 1970) are deleted. If the cluster's wall clock shows an earlier time
+   * when the command is applied, the earlier time is used.
+   */
   readonly upToMs: number;
   /** Limits the work of this command: how many leases and keys it may check for expiry. */
   readonly count: number;

@@ -30,7 +30,7 @@ export function checkPut(reader: ByteReader): void {
   reader.skip();
 }
 
-/** Sets the value of a key. The key loses its lease and its time to live. */
+/** Sets the value of a key. Also detaches the key from its lease and removes its time to live, if it had either. */
 export function executePut(state: State, command: PutCommand): Result {
   const { key, value } = command;
   state.store.put(userKey(key), value, ++state.revision);

@@ -1,10 +1,12 @@
 /**
- * renew   := count varint, renewal*
- * renewal := principal varint, ids bytes       8 bytes for each lease
- * payload := (ttlMs varint)*                   one for each id, in order; 0: the lease does not exist
+ * The encoded body of a `renew` command, which keeps leases alive, and the payload of its result:
  *
- * A client sends one renewal with the principal 0. It uses no session, because a repeated renewal does no harm. The leader
- * joins the renewals of one turn of the event loop into one command, and fills in the user of each.
+ *     renew   := count varint, renewal*
+ *     renewal := principal varint, ids bytes       a user's id, and lease ids of 8 bytes each
+ *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease does not exist
+ *
+ * A client sends a single `renewal`, with `principal` 0. The client needs no session, because renewing twice does no harm.
+ * The leader merges all renewals that arrive in one turn of the event loop into one command, and sets each `principal`.
  *
  * Example, the renewal of one lease: 01 00 08 0123456789ABCDEF.
  */
@@ -60,8 +62,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command, entirely in `finish`. It is an `Execution` only in order to report its cost, so that the state
- * machine can yield to the event loop during a long series of renewals.
+ * Applies a `renew` command. All work happens in `finish`. The class implements `Execution` only to report its cost in
+ * `finishSteps`, which lets the state machine yield to the event loop during a long series of renewals.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;

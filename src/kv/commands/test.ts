@@ -1,8 +1,6 @@
 /**
- * test := nothing
- *
- * A command for tests. It needs a level that normal servers do not have yet. Tests use it to raise a cluster to a new
- * level. Only tests start servers that support this level. All other servers refuse the command.
+ * The `test` command has an empty body. It needs a feature level above the highest real one, so that tests can rehearse an
+ * upgrade to a future level. Normal servers refuse the command.
  */
 import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";

@@ -20,7 +20,10 @@ export class ExpireExecution implements Execution {
   readonly #state: State;
   readonly #count: number;
   readonly #upToMs: number;
-  /** The maximum number of expiry index rows to process: `#count`, or half of it if expired leases are waiting, too. */
+  /**
+   * The maximum number of expiry index rows to process. Normally this is the command's whole work limit (`#count`). If a
+   * lease has expired, half of the limit is reserved for removing leases.
+   */
   readonly #rowsMax: number;
   /** Scans the expiry index. Undefined if the index has no row at or before `#upToMs`. */
   readonly #iterator: StoreIterator | undefined;
@@ -30,8 +33,8 @@ export class ExpireExecution implements Execution {
   /** The expired keys found so far, by `nameOf(key)`. It is a map because the expiry index may list a key several times. */
   readonly #expired = new Map<string, Bytes>();
   /**
-   * Keys that the scan reached before they expire, because the expiry index rounds times down. `finish` indexes them again
-   * with their exact times.
+   * Keys that the scan found in the expiry index but that have not expired yet. This happens because the index rounds times
+   * down. `finish` adds these keys to the index again, with their exact times.
    */
   readonly #early: { readonly key: Bytes; readonly expires: number }[] = [];
 

@@ -3,9 +3,9 @@
  *
  *     "t", timeMs u64 (big endian), key   ->  spanBits u8
  *
- * A row says: this key was given an expiry from `timeMs` (wall time, included) to `timeMs + 2 ** spanBits` (excluded). The
- * key may have changed since. Only its record says whether it expires. Example, "a" expires between 300 and 316:
- * 74 000000000000012C 61 -> 04.
+ * A row says: this key was given an expiry from `timeMs` (wall time, included) to `timeMs + 2 ** spanBits` (excluded). A
+ * later put or deletion leaves the row in place, so only the key's own record has the true expiry time. Example, "a" expires
+ * between 300 and 316: 74 000000000000012C 61 -> 04.
  */
 import { hashKey } from "../../leveldb/key-hash.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
@@ -30,8 +30,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * The store key at which the next scan of the expiry index starts, so that it skips the tombstones of earlier scans. No
-   * live row comes before it. Empty if the index is empty. It is part of the replicated state.
+   * The store key at which the next scan for expired keys starts; empty if the index is empty. All index rows before this
+   * key are deleted, so starting here avoids reading their tombstones. The position is part of the replicated state.
    */
   get walkFrom(): Bytes {
     return this.#walkFrom;
@@ -75,7 +75,7 @@ export function timeOfRow(row: Bytes): number {
   return timeMs;
 }
 
-/** Extracts the client's key from a key of the expiry index. It copies: for short keys that is faster than a view. */
+/** Extracts the client's key from a key of the expiry index. Returns a copy, which for short keys is faster than a view. */
 export function keyOfRow(row: Bytes): Bytes {
   return row.slice(keyOffset);
 }

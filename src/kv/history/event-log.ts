@@ -18,8 +18,9 @@ import {
 /** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
 /**
- * A batch (row) of events is closed when the keys and values that its events changed total about this many bytes, or when
- * it is `rowMsMax` old. Automatic compaction measures the history's size and age per row, so rows must be small.
+ * Events are stored in batches (rows). A new row starts once the current one describes about this many bytes of changed keys
+ * and values, or is `rowMsMax` old. Small rows keep automatic compaction precise, because the history's size and age are
+ * recorded only at the start of each row.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -28,7 +29,7 @@ export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
 
-/** The two clocks of the state: see `State`. */
+/** The cluster's lease clock, and the offset that converts its readings to wall time, both in ms. */
 export interface Clocks {
   readonly clockMs: number;
   readonly wallOffsetMs: number;
@@ -41,8 +42,8 @@ export interface HistoryListener {
   /** Called just before the history older than `revision` is discarded. */
   compacting(revision: number): void;
   /**
-   * Called after a snapshot has replaced the state at `oldRevision`. `changed` is not called for the skipped revisions:
-   * their events must be read from the store.
+   * Called after a snapshot was installed. `oldRevision` is the revision before the installation. The listener gets no
+   * `changed` calls for the revisions in between, and must read their events from the store.
    */
   replaced(oldRevision: number): void;
 }
@@ -60,9 +61,9 @@ export class EventLog {
   #place: RowPlace = { revision: 0, part: 0 };
   /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** The number of complete revisions in `#row`. */
+  /** How many revisions have their last event in the buffered `#row`. */
   #revisions = 0;
-  /** The newest revision that changed several keys. If a new row of events starts at it, that row is a continuation. */
+  /** The latest revision that has several events. `#begin` uses it to detect that a new row starts in mid-revision. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;
@@ -74,7 +75,7 @@ export class EventLog {
     this.#clocks = clocks;
   }
 
-  /** The approximate size of all changes since the history began, in bytes. */
+  /** The approximate total size of all key changes ever recorded, in bytes. Compaction does not lower it. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -85,8 +86,8 @@ export class EventLog {
   }
 
   /**
-   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` restores `this.bytes`.
-   * Throws DecodeError if the row is damaged.
+   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` is the saved total size
+   * of all changes. Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
@@ -123,8 +124,8 @@ export class EventLog {
   }
 
   /**
-   * Returns roughly when `revision` was written, in ms on the cluster's lease clock: the time of the first event in its
-   * row. Returns undefined if there are no events.
+   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. The result may be too early, because a
+   * batch (row) of events stores only the time of its first event. Returns undefined if there are no events.
    */
   timeOf(revision: number): number | undefined {
     const iterator = newEventIterator(this.#store);
@@ -161,7 +162,7 @@ export class EventLog {
   }
 
   /**
-   * Yields the events of the revisions from `first` to `last`, which must be the current revision. Events added during the
+   * Yields the events of the revisions from `first` to `last`. `last` must be the current revision. Events added during the
    * iteration are not included. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
    */
   between(first: number, last: number): Generator<Event, void, undefined> {

@@ -24,15 +24,15 @@ export interface Event {
   readonly isLast: boolean;
 }
 
-/** A row of events, as event-row.ts describes it. */
+/** A batch of encoded events that is stored as one row. event-row.ts describes the format. */
 export interface EventRow {
   readonly place: RowPlace;
   readonly row: Bytes;
 }
 
 /**
- * Returns a store iterator for reading rows of events. It does not skip tombstones: the clients' keys come right after the
- * events, and skipping a million deleted ones in a single `next` could take seconds.
+ * Returns a store iterator for reading rows of events. The iterator stops at tombstones instead of skipping them. Otherwise
+ * a `next` past the last event could take seconds, because millions of deleted client keys may follow in the store.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true });
@@ -60,9 +60,9 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
 }
 
 /**
- * Yields the events of the revisions from `from` to `to`. `open` is the newest row of events, from memory. It overrides the
- * stored copy, which may be missing or incomplete. Closes the iterator. Throws a KvraftError (CORRUPTION) when events are
- * missing.
+ * Yields the events of the revisions from `from` to `to`. `open` is the row of events that is still being filled in memory.
+ * It is read instead of its stored copy, which may be missing or incomplete. Closes the iterator. Throws a KvraftError
+ * (CORRUPTION) when events are missing.
  */
 export function* eventsFrom(
   iterator: StoreIterator,
@@ -135,8 +135,8 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 }
 
 /**
- * Returns the row of events at the iterator, or undefined. Rows written after the iterator was created appear as
- * tombstones, and also give undefined.
+ * Returns the row of events at the iterator's position. Returns undefined if there is none, or if the row was written after
+ * the iterator was created: the iterator reports such a row as deleted.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

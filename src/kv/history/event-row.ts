@@ -1,9 +1,8 @@
 /**
- * Events say which keys have changed, in the order of the revisions. The store keeps them in rows. A row contains the
- * events of up to 64 revisions that follow each other. Events contain no values: those are read from the old versions of
- * the keys.
+ * Events say which keys have changed, in the order of the revisions. The store keeps them in rows. A row contains the events
+ * of up to 64 consecutive revisions. Events contain no values: those are read from the old versions of the keys.
  *
- *     key   := "e", first revision u64, part u32          big endian; without `part` it is 0
+ *     key   := "e", first revision u64, part u32          big endian; `part` is omitted when it is 0
  *     row   := format u8 (1), timeMs u53, wallMs u53, bytesBefore u53, event*
  *     event := kind u8 (0 put, 1 delete, 2 expired; + 128 for the last event of its revision), key bytes
  *

@@ -1,6 +1,7 @@
 /**
- * The wire format of watches. The client sends orders in requests of the method Watch. The server sends notices in messages
- * of the method WatchNotice. The client chooses the id of a watch. The id is valid on one connection.
+ * The wire format of watches. A client controls its watches with instructions (orders), sent with the RPC method Watch. The
+ * server pushes events and status changes (notices) with the method WatchNotice. The client chooses each watch's id, which
+ * is valid only on that connection.
  *
  *     request   := head (rpc/request.ts), order*
  *     answer    := requests varint, notices varint         the head of the answer has the age of the server's state
@@ -21,8 +22,8 @@
  * one large revision. Watches that get the same page share one notice. The first page of a watch has no events.
  *
  * The messages of a connection are numbered from 1. An answer reports how many requests the server has received on the
- * connection, and how many notices it has sent. If the client's own counts differ, it resumes its watches on a new
- * connection.
+ * connection, and how many notices it has sent. If the client's own counts differ, a frame was lost or repeated, and the
+ * client resumes its watches on a new connection.
  *
  * Example, watch 1 opens for all changes of keys that begin with "a", from revision 5 on. Revision 7 deletes "ab".
  *
@@ -66,9 +67,9 @@ export interface EventPage {
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
-/** The maximum number of `WatchOrder`s in one request. A server processes them without a pause, in about a millisecond. */
+/** The maximum number of `WatchOrder`s in one request. This many block the server's event loop for about 1 ms. */
 export const ordersMax = 512;
-/** The maximum number of watches per connection, so that a client that leaks watches cannot use up the server's limit. */
+/** The maximum number of watches per connection. It keeps one leaky client from taking all watches that a server allows. */
 export const clientWatchesMax = 20_000;
 
 /** Returns the error message for a new watch that exceeds the limit of `most` watches. */

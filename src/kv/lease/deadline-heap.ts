@@ -7,8 +7,8 @@ export interface Deadline {
 }
 
 /**
- * A binary heap, ordered by deadline and then by id. So the first item does not depend on the order in which the items were
- * added, and a replica that has restarted finds the same one as the others.
+ * A binary min-heap, ordered by deadline. Ties are broken by id, so that all replicas agree on the first item even if they
+ * added the items in different orders, as happens after a restart.
  */
 export class DeadlineHeap<Item extends Deadline> {
   readonly #items: Item[] = [];

@@ -1,8 +1,9 @@
 /**
- * Reads of leases. They are range-reads (../range-read.ts), and are answered in pages.
+ * The requests that list leases or their keys. They are `RangeRead`s (../range-read.ts), and are answered in pages.
  *
- * - `leases` reads a range of ids. A row is: 1, id, ttlMs varint, remainingMs varint, keyCount varint.
- * - `lease-keys` reads a range of ids with a key after each id. The answer is an ordinary page of keys.
+ * - `leases` scans a range of lease ids. Each returned row is: the byte 1, id, ttlMs varint, remainingMs varint,
+ *   keyCount varint.
+ * - `lease-keys` scans attached keys. Its range bounds are a lease id followed by a key. It returns ordinary pages of keys.
  *
  * Leases have no history, so each page shows the present state. A lease that exists during the whole read is on exactly one
  * page. Example, the row of a lease of 300 ms with 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.

@@ -2,10 +2,10 @@
  * The rows of leases in the store.
  *
  *     "l", id        ->  ttlMs varint, deadlineMs varint      a lease
- *     "a", id, key   ->  nothing                              a key that ends with this lease
+ *     "a", id, key   ->  nothing                              a key that is attached to the lease
  *
- * An id has 8 bytes, which are not all 0. `deadlineMs` is a lease time: a clock of the cluster that runs only while a leader
- * works. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
+ * An id has 8 bytes, which are not all 0. `deadlineMs` is a time on the cluster's lease clock, which stands still while no
+ * leader can commit. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
  */
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";

@@ -46,7 +46,7 @@ class HeldLease implements Lease {
 
 /**
  * All leases and their keys, in memory. Each change is also written to the store at once (lease-rows.ts), with the revision
- * that the caller passes. The table does not change the keys of clients, and checks no limits.
+ * that the caller passes. The caller is responsible for checking limits, and for deleting the keys of a lease that ends.
  */
 export class LeaseTable {
   readonly #store: Store;
@@ -79,7 +79,7 @@ export class LeaseTable {
     return this.#byId.get(id);
   }
 
-  /** Returns the id of the lease of a client's key. */
+  /** Returns the id of the lease to which `key` is attached, or undefined if it has no lease. */
   leaseOf(key: Bytes): string | undefined {
     return this.#filter.mayHave(key) ? this.#byKey.get(nameOf(key))?.id : undefined;
   }

@@ -33,8 +33,8 @@ interface Undo {
 }
 
 /**
- * Collects the changes of a transaction. Its methods read the store as if these changes were made. The store itself changes
- * only in `write`.
+ * Buffers the puts and deletions of one transaction. Reads through this class see the buffered changes on top of the store.
+ * The store itself changes only in `write`.
  */
 export class ChangeBuffer {
   readonly #store: Store;
@@ -105,7 +105,7 @@ export class ChangeBuffer {
   delete(key: Bytes): void {
     const stored = userKey(key);
     const before = this.#find(stored);
-    // The key exists. If this transaction has not changed the key, it must be in the store.
+    // The caller guarantees that the key exists. If it has no buffered change, it must therefore be in the store.
     const isStored = before === undefined || (before.isStored ?? this.#read(stored) !== undefined);
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
@@ -159,8 +159,8 @@ export class ChangeBuffer {
   }
 
   /**
-   * Writes the changes to the store in the order of their keys, and calls `changed` for each key that they change. Returns
-   * these changes in the order in which they were made.
+   * Writes the buffered changes to the store in key order, and calls `changed` for each. Returns the written changes in the
+   * order in which the transaction made them.
    */
   write(changed: OnChange): readonly Change[] {
     const written: Change[] = [];

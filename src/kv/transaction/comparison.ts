@@ -7,8 +7,9 @@
  *     scope      = key 1 | range 2
  *     operand    = bytes for a value, a varint for a number, an id for a lease
  *
- * For a missing key, every number is 0, and a comparison of its value is always false. A range without keys gives the same
- * result as one missing key. Example, "a" does not exist, which means that its `created` is 0: 02 01 01 01 61 00.
+ * For a missing key, `created`, `modified` and `count` are 0, and a comparison of its value is always false. A range without
+ * keys gives the same result as one missing key. Example, "a" does not exist, which means that its `created` is 0: 02 01 01
+ * 01 61 00.
  */
 
 import type { KeyRecord } from "../../leveldb/record.ts";

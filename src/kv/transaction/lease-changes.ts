@@ -22,8 +22,8 @@ interface AddedKey {
 const missing: ChangedLease = { exists: false, grantedMs: 0, keyCount: 0, keyBytes: 0, added: undefined };
 
 /**
- * Collects what a transaction does to leases, and checks their limits. A method that returns a failure has changed nothing.
- * The table of leases itself changes only in `writeGrants` and `writeRevocations`.
+ * Buffers one transaction's changes to leases, and enforces the limits on leases. A method that returns an error status has
+ * changed nothing. The `LeaseTable` itself changes only in `writeGrants` and `writeRevocations`.
  */
 export class LeaseChanges {
   readonly #table: LeaseTable;
@@ -59,7 +59,9 @@ export class LeaseChanges {
     this.#change(id, missing);
   }
 
-  /** Moves a key from one lease to another. Undefined stands for no lease. A move to no lease never fails. */
+  /**
+   * Moves a key from the lease `from` to the lease `to`. Pass undefined for "no lease". Cannot fail if `to` is undefined.
+   */
   move(key: Bytes, from: string | undefined, to: string | undefined): Status {
     if (from === to) return "OK";
     const bytes = attachedBytesOf(key);

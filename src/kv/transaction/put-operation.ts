@@ -1,10 +1,14 @@
 /**
- * The put of a transaction.
+ * The encoding of a put inside a transaction. `PutOperation` and `Expiry` explain the fields.
  *
- *     put   := flags u8, key bytes, [value bytes], [lease id], [ttlMs varint | atMs varint]
- *     flags  = 1 returnsPrevious | 2 keeps the value
- *            | 4 lease or 8 keeps the lease
- *            | 16 ttlMs or 32 atMs or 48 keeps the expiry
+ *     put := flags u8, key bytes, [value bytes], [lease id], [ttlMs varint | atMs varint]
+ *
+ * `flags` is a sum, with at most one number from each line:
+ *
+ *     1: return the previous record
+ *     2: keep the current value (`value` is omitted)
+ *     4: `lease` is present      8: keep the current lease
+ *     16: `ttlMs` is present     32: `atMs` is present      48: keep the current expiry
  *
  * A put that keeps the value is a **touch**: it changes only the lease or the expiry, and the key gets a new revision.
  * Example, "a" keeps its value and its lease, and expires in 300 ms: 1A 01 61 AC 02.
@@ -23,10 +27,7 @@ export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "k
 export interface PutOperation {
   readonly type: "put";
   readonly key: Bytes;
-  /**
-   * The new value. With undefined, the key keeps its present value. If there is no such key, the operation fails with
-   * ErrNoKey.
-   */
+  /** The new value, or undefined to keep the current one. Keeping the value of a missing key fails with ErrNoKey. */
   readonly value: Bytes | undefined;
   readonly returnsPrevious: boolean;
   /**

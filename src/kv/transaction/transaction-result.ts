@@ -1,5 +1,6 @@
 /**
- * The payload of the result of a transaction, when its status is OK.
+ * The encoding of what a successful transaction returns (`Result.payload`). The form of each `answer` depends on the type of
+ * the operation, which is named on the right.
  *
  *     results := branch u8 (1 ifTrue, 0 ifFalse), result*   one for each operation of the branch, in order
  *     result  := status u8, answer                          the answer only when the status is OK

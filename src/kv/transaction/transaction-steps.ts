@@ -30,17 +30,15 @@ import type {
 } from "./transaction.ts";
 import { endMark, moreMark, rowMark } from "./transaction-result.ts";
 
-/**
- * A calculation that runs step by step, so that the caller can stop between two steps. A step looks at one key of the store.
- */
+/** A generator that yields about once per visited key, so that the caller can pause a long transaction. */
 type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
 
 /** Thrown when a transaction exceeds a limit. Then the whole transaction fails. */
 class TooMuch extends Error {}
 
 /**
- * Runs a transaction. The store must not change until the transaction is done. The transaction reads the store and
- * changes only its buffer, so that it may be abandoned between any two steps.
+ * Runs a transaction. The store must not change until the transaction is done. All writes are buffered, so the transaction
+ * can be abandoned between any two steps.
  */
 export class TransactionSteps {
   readonly buffer: ChangeBuffer;
@@ -49,7 +47,7 @@ export class TransactionSteps {
   readonly #wallMs: number;
   /** The results of the operations: see transaction-result.ts. */
   readonly payload = new ByteWriter();
-  /** The store as it was before the transaction: all comparisons see it, also those of nested transactions. */
+  /** A view of the store without this transaction's changes. All comparisons read it, even those of nested transactions. */
   readonly #before: ChangeBuffer;
   #visitedKeys = 0;
   #changedBytes = 0;
@@ -209,8 +207,8 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Do not read the key's old expiry if no key has one. This keeps replicas in agreement below feature level 3: older
-    // builds lack this read, so it could make only the newer ones exceed `readBytesMax`.
+    // Skip the read when no key has an expiry, as is always the case below feature level 3. Older builds never make this
+    // read. If it pushed a transaction over `readBytesMax` only on newer builds, the replicas would diverge.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 

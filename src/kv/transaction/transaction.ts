@@ -13,8 +13,8 @@
  *                  | grant 8, lease id, ttlMs varint
  *                  | revoke 9, lease id
  *
- * The flags of a transaction are 1 when the other operations still run after one has failed. With 0, the first failure
- * makes the whole transaction fail.
+ * The number after an operation's name is its type byte. A transaction's `flags` is 1 if it continues after a failed
+ * operation, and 0 if the first failure aborts it.
  *
  * Grants, revocations, and puts with a lease or an expiry need level 3.
  *
@@ -161,7 +161,7 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
   return transaction;
 }
 
-/** Whether an operation of any branch has to do with a lease or an expiry. Such a transaction needs level 3. */
+/** Whether any operation, in either branch, uses a lease or an expiry. Such a transaction needs feature level 3. */
 export function usesLifetimes({ ifTrue, ifFalse }: Transaction): boolean {
   return ifTrue.some(usesLifetime) || ifFalse.some(usesLifetime);
 }
