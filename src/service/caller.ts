@@ -22,8 +22,8 @@ export interface Source {
 }
 
 /**
- * One request, and the methods that answer it. A protocol adapter makes one object for each request. The service calls
- * exactly one answering method, and calls it once. Only reads of a closed connection get no call. There are four outcomes:
+ * One request, and the methods that answer it. A protocol adapter makes one object for each request. The service answers
+ * each request exactly once, except that it drops pending reads when their connection closes. There are four outcomes:
  *
  * - *done*: the command was applied. The status is its result, which may be a failure.
  * - *refused*: nothing was appended to the log. The same request would be refused again.
@@ -56,7 +56,10 @@ export interface RefusalFacts {
   readonly oldestRevision?: number | undefined;
 }
 
-/** A read request. The service answers it by calling its `value`, `record`, `page`, `index` or `refused`. */
+/**
+ * A read request. The service answers by calling one of the request's methods: `value`, `record`, `page`, `index` or
+ * `refused`.
+ */
 export type Read = KeyRead | PageRead | IndexRead;
 
 interface AnyRead extends Caller {
@@ -73,8 +76,8 @@ export interface KeyRead extends AnyRead {
   /** Whether the client wants the whole `KeyRecord`, with metadata such as revisions, instead of only the value. */
   readonly wantsRecord: boolean;
   /**
-   * Answers with the value, or with undefined when the key does not exist. `ageMs` says how old the state of this node is.
-   * It is given only for a stale read.
+   * Answers with the value, or with undefined when the key does not exist. For a stale read, `ageMs` says how far this
+   * node's data may be out of date.
    */
   value(value: Bytes | undefined, ageMs: Age | undefined): void;
   record(record: KeyRecord | undefined, ageMs: Age | undefined): void;
@@ -89,7 +92,7 @@ export interface PageRead extends AnyRead {
    * arrives.
    */
   deadlineMs: number;
-  /** Sends a reply whose body the callback `write` fills with the page. If `write` throws, no reply is sent. */
+  /** Replies with one page. The callback `write` encodes the page into the reply. If `write` throws, no reply is sent. */
   page(ageMs: Age | undefined, write: (answer: ByteWriter) => void): void;
 }
 

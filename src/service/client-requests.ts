@@ -98,8 +98,8 @@ export class ClientRequests {
       case method.propose: {
         const bytes = reader.rest();
         const request = new ClientRequest(this.#replies, connection, number, requestId, head);
-        // This node does not support the level that the command needs. Forwarding would not help: the leader accepts only
-        // commands that all members support.
+        // Refuse a command that needs a higher feature level than this node supports. Forwarding would not help: the leader
+        // accepts only commands that all members support.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
         const command = commandOf(number, bytes);
         if (command.type === "transaction" && request.isFromOlderClient)
@@ -145,8 +145,8 @@ export class ClientRequests {
 }
 
 /**
- * The methods that a node forwards to the leader when it does not lead itself. Any node can answer `members`, but the answer
- * of the leader has more details. Only the leader can answer the other methods.
+ * The RPC methods about membership and leadership, which a follower forwards to the leader. A follower could answer
+ * `members` itself, but only the leader knows each member's replication progress.
  */
 const forTheLeader: ReadonlySet<number> = new Set([
   method.members,
@@ -156,7 +156,8 @@ const forTheLeader: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Decodes a command. Throws DecodeError when the bytes are not a command, or when the method is for another type of command.
+ * Decodes the command of a request. Throws DecodeError if it is malformed, or does not match the RPC method `number`, such
+ * as a delete command in a put request.
  */
 function commandOf(number: number, bytes: Bytes): Command {
   const command = decodeCommand(bytes);
@@ -166,7 +167,7 @@ function commandOf(number: number, bytes: Bytes): Command {
   return command;
 }
 
-/** A request that came over a connection. Its methods send the answer. After the connection is closed they send nothing. */
+/** A client's request, with the methods that send its reply. The reply is dropped if the connection has closed. */
 class ClientRequest implements Caller, ReplyTo {
   readonly connection: Connection<ConnectionInfo>;
   readonly method: number;
@@ -331,7 +332,7 @@ class IndexRequest extends ReadRequest implements IndexRead {
 
 /** About how many bytes of memory a waiting read takes besides its keys. */
 const requestBytes = 200;
-/** The approximate memory of the `Uint8Array` object for each key that a read lists, in bytes. */
+/** The estimated memory overhead, in bytes, for each key in a multi-key read: one `Uint8Array` object. */
 const viewBytes = 100;
 
 const tooNewText =

@@ -21,8 +21,8 @@ type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
 
 /**
  * Checks the keys and values of a command against the limits of this node. `bytes` is the length of the encoded command.
- * Returns undefined when the command exceeds no limit. Only the node that proposes a command checks these limits, because
- * nodes may be configured differently.
+ * Returns undefined when the command exceeds no limit. The check runs before a command is proposed, not when it is applied:
+ * nodes may have different limits, and would then disagree on the result.
  */
 export function sizeProblemOf(command: KeyCommand, bytes: number, limits: KeyLimits): Problem | undefined {
   const problem = problemOf(command, limits);
@@ -50,8 +50,8 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
 }
 
 /**
- * Checks the key and value sizes in both branches of a transaction, since either may run. Range bounds are exempt: to
- * continue a scan after a key of the maximum length, a client needs a longer bound.
+ * Checks the key and value sizes in both branches of a transaction, since either may run. Range bounds are not checked: a
+ * client continues a scan at the last key plus a zero byte, which may exceed the key size limit.
  */
 function problemOfTransaction(transaction: Transaction, limits: KeyLimits): Problem | undefined {
   for (const { keys } of transaction.comparisons) {

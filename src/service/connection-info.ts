@@ -14,7 +14,7 @@ export interface ConnectionInfo {
    * cluster is being formed.
    */
   readonly bootId: string;
-  /** The `host:port` at which the peer accepts other members, as announced in its handshake. */
+  /** The `host:port` at which the peer listens for connections from members, as announced in its handshake. */
   readonly address?: string | undefined;
   /** The `host:port` at which the peer accepts clients, as announced in its handshake. */
   readonly clientAddress?: string | undefined;

@@ -20,14 +20,14 @@ export interface ForwarderOptions {
 }
 
 /**
- * Called with the log index that this node must have applied before it answers a read. If the leader has sent no index,
- * `index` is undefined, and `text` says why.
+ * Receives the leader's answer to a ReadIndex request: the log index that this node must apply before it answers reads. If
+ * the request failed, `index` is undefined and `text` is the error message.
  */
 export type OnIndex = (index: number | undefined, text: string) => void;
 
 /**
- * Forwards requests of clients to the leader, and passes the answers back. A request is forwarded only once: it is marked as
- * forwarded, and a node that does not lead refuses such a request.
+ * Forwards requests of clients to the leader, and passes the answers back. A request makes at most one such hop: if the
+ * receiver is no longer the leader, it refuses the request instead of forwarding it again.
  */
 export class Forwarder {
   readonly #options: ForwarderOptions;
@@ -61,8 +61,8 @@ export class Forwarder {
   }
 
   /**
-   * Forwards a read to the leader, because this node lags too far behind to answer it. An `IndexRead` is refused instead:
-   * it asks for this node's own applied index.
+   * Forwards a read to the leader when this node lags too far behind to answer it. A ReadIndex request (`IndexRead`) is
+   * refused instead of forwarded.
    */
   read(read: Read): void {
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
@@ -225,8 +225,9 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // Pass a permanent refusal on to the client; report anything else as ErrWrongLeader, so that the client retries.
-    // NoKeyValue (undecodable request) is retried, too: this leader's build is too old, but the next one's may not be.
+    // Pass a permanent refusal on to the client. Report any other failure as ErrWrongLeader, so that the client retries.
+    // NoKeyValue is not permanent here: it means that the leader is too old to decode the read, and a later leader may be
+    // newer.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

@@ -37,7 +37,7 @@ export interface KvServiceOptions {
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
 
-/** Reads on a follower that wait until it has applied `index`, the leader's answer to their ReadIndex request. */
+/** A batch of reads on a follower. They wait until the follower has applied `index`, the read index from the leader. */
 interface Behind {
   readonly index: number;
   readonly reads: readonly Read[];
@@ -47,10 +47,10 @@ interface Behind {
 /**
  * Answers the requests of clients that read, write or watch keys, independently of the network protocol.
  *
- * The leader proposes commands, and answers reads after a quorum has confirmed that it still leads. Other members refuse
- * both with ErrWrongLeader, unless the request has `mayForward`. Then they forward a command to the leader, and answer a
- * read themselves once they have applied the leader's read index. Stale reads, and reads at a revision that the member has
- * reached, need no leader.
+ * The leader proposes commands, and answers reads after a quorum has confirmed that it still leads. By default, a follower
+ * refuses commands and reads with ErrWrongLeader. If a request has `mayForward`, the follower instead forwards a command to
+ * the leader, or answers a read itself after applying the log up to the leader's read index. Stale reads, and reads at a
+ * revision that the member has reached, need no leader.
  *
  * All reads of one turn of the event loop share one ReadIndex round. Answering reads takes only a few ms per turn.
  */
@@ -86,7 +86,8 @@ export class KvService {
    * Proposes a client's command, and answers when it is applied. A node that does not lead forwards the command if
    * `caller.mayForward` is set, and otherwise refuses it.
    *
-   * `bytes` is the encoded command, a view into the receive buffer `chunk`. It is copied if `chunk` is much larger.
+   * `bytes` is the encoded command, a view into the receive buffer `chunk`. If `chunk` is much larger, the command is
+   * copied, so that the log entry does not keep the whole buffer in memory.
    */
   propose(caller: Caller, command: Command, bytes: Bytes, chunk: Bytes): void {
     const { driver, clock, forwarder } = this.#options;
@@ -143,7 +144,7 @@ export class KvService {
     else caller.refused("ErrWrongLeader", "This node does not lead any more");
   }
 
-  /** Accepts a request that reads the state. The answer follows later. */
+  /** Queues a read, which is answered once this node's state is recent enough. May instead refuse the read at once. */
   read(read: Read): void {
     const { driver, limits, clock } = this.#options;
     if (read.type === "page") read.deadlineMs = clock.monotonicMs() + read.remainingMs;
@@ -244,7 +245,8 @@ export class KvService {
 
   /**
    * Fails the pending requests when this node loses the leadership or stops. Proposed commands get "unknown", because they
-   * may still commit. Reads are refused, except those that use another leader's read index, which stays valid.
+   * may still commit. Reads are refused, except those that wait in `#behind` or for a read index from another node: they do
+   * not depend on this node's leadership.
    */
   lostLeadership(): void {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
@@ -260,7 +262,7 @@ export class KvService {
 
   /**
    * Handles timeouts; called periodically. Commands past their deadline get "unknown". Reads that have waited more than
-   * `behindMsMax` for this node to catch up go to `Forwarder.read`.
+   * `behindMsMax` for this node to catch up are forwarded to the leader.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -274,12 +276,12 @@ export class KvService {
   }
 
   /**
-   * Answers a command without proposing it, if it is a duplicate or its session has ended or is invalid. Returns whether it
-   * has answered.
+   * Replies to `caller` at once if the command was already applied, or if its session has ended or is invalid. Returns true
+   * after such a reply; the command must then not be proposed.
    */
   #isDecided(caller: Caller, session: SessionStamp): boolean {
-    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader can check this: the lease clock of
-    // a lagging follower is behind, so valid sessions would fail there.
+    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's lease
+    // clock may lag, which would make valid sessions seem to come from the future.
     if (this.#options.time.isAhead(session.bornMs, bornAheadMsMax)) {
       const text = `The session ${session.name} is born in the future; open another one`;
       caller.refused("ErrSessionEnded", text);
@@ -306,7 +308,7 @@ export class KvService {
 
   /**
    * Whether this node may answer the read without a ReadIndex round. That holds for a stale read of the current state, and
-   * for a read at a fixed revision that this node has reached, because all nodes have the same data there.
+   * for a read at a fixed revision that this node has reached, because a revision has the same data on every node.
    */
   #hasStateFor(read: Read): boolean {
     const revision = read.type === "page" ? read.range.revision : 0;

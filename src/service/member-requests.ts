@@ -26,8 +26,8 @@ interface ConfirmingRequest {
 }
 
 /**
- * The requests about the members of the cluster: the list of members, changes of the members, joining, and the transfer
- * of the leadership. Only the leader answers them, except for the list.
+ * Handles the requests to list the members, change the members, join the cluster, and transfer the leadership. Any node can
+ * list the members. The remaining requests need the leader.
  *
  *     a request --> dispatch --> #asLeader --> VoterChanges, Joins, transferLeadership
  *                                              --> ConfigurationChanges (proposes), PendingRequests (waits for the result)
@@ -38,7 +38,7 @@ export class MemberRequests {
   readonly #configurations: ConfigurationChanges;
   readonly #voterChanges: VoterChanges;
   readonly #joins: Joins;
-  /** Requests that wait for a quorum. The key is the number (context) that was given to `driver.readIndex`. */
+  /** Requests that wait until a quorum confirms this node's leadership, keyed by the id passed to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
   /** The last id passed to `driver.readIndex`. It counts down from 0, to avoid the positive ids that `KvService` uses. */
   #context = 0;
@@ -102,8 +102,8 @@ export class MemberRequests {
   }
 
   /**
-   * Called when a quorum has confirmed this node's leadership for `driver.readIndex(context)`. Runs the membership request
-   * that waited for this. Returns false if `context` belongs to `KvService` instead.
+   * Called when the ReadIndex round with the id `context` has confirmed this node's leadership. Runs the membership request
+   * that started the round. Returns false if there is none, as for a round that `KvService` started.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);
@@ -119,7 +119,7 @@ export class MemberRequests {
     this.#pending.lostLeadership();
   }
 
-  /** Returns the other members with the state of their replication, for `kvraft status`. */
+  /** Returns every member except this node, with its replication progress, for `kvraft status`. */
   followers(): Record<string, unknown>[] {
     const { raft, nodeId } = this.#options;
     return progressOfMembers(this.#options)
@@ -135,8 +135,8 @@ export class MemberRequests {
   }
 
   /**
-   * Calls `run` when a quorum has confirmed that this node leads. Without this check, a former leader could refuse a request
-   * because of its old list of members, and the client would not try again.
+   * Calls `run` when a quorum has confirmed that this node leads. Without this check, a deposed leader could refuse a valid
+   * request based on an outdated member list, and the client would take that refusal as final.
    */
   #asLeader(replyTo: ReplyTo, run: () => void): void {
     const { driver, replies } = this.#options;

@@ -11,16 +11,17 @@ interface ReadQueue<Read> {
   reads: Read[];
   next: number;
   /**
-   * - `empty`: the source has no reads.
-   * - `inLine`: the source waits for its turn.
-   * - `parked`: the client has too many unread answers. It gets no more answers until it has read enough of them.
+   * The connection's state in the round-robin:
+   * - `empty`: it has no queued reads.
+   * - `inLine`: it waits for its turn.
+   * - `parked`: it is skipped until its send buffer drains.
    */
   state: "empty" | "inLine" | "parked";
 }
 
 /**
- * Answers reads round-robin across connections (sources), so that a client with many reads cannot starve the others. In
- * each round a connection gets a few small reads or one large read. It is skipped while its send buffer is full.
+ * Answers reads round-robin across connections (sources), so that a client with many reads cannot starve the others. In each
+ * round a connection gets a few small reads or one large read. A connection is skipped while its send buffer is full.
  */
 export class ReadRotation<Read extends Sourced> {
   /** Answers a read, and returns the length of the value in bytes. */
@@ -124,8 +125,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Answers the next few reads of one source. Returns how much work this was, at least 1. A small read counts as 1, and a
-   * large one as `shareReads` (16).
+   * Gives one connection its turn in the round-robin: answers its next few reads. Returns the cost of the turn, which is 1,
+   * plus 1 for each small read, plus `shareReads` for a large read.
    */
   #answerShare(source: Source, queue: ReadQueue<Read>): number {
     const { reads } = queue;

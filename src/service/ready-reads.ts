@@ -109,7 +109,10 @@ export class ReadyReads {
     }
   }
 
-  /** Answers a range read with one page. Returns Infinity as its size, to end the connection's turn in the round-robin. */
+  /**
+   * Answers a range read with one page. Returns Infinity as the reply's size, so that `ReadRotation` moves on to the next
+   * connection. Returns 0 if the read has timed out.
+   */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
     const { revision, bytesMax } = read.range;

@@ -9,7 +9,7 @@ import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { ByteReader } from "../lib/codec.ts";
 import type { Caller, Proposer } from "./caller.ts";
 
-/** Requests that renew leases, and that share one log entry. Each request gets its own part of the entry's result. */
+/** Merges several lease renewal requests into one log entry, and splits the entry's result among the requests. */
 export class RenewalBatch implements Proposer {
   /** The longest timeout among the requests in this batch, in ms. */
   remainingMs = 0;
@@ -17,7 +17,9 @@ export class RenewalBatch implements Proposer {
   readonly #answered: (requests: number) => void;
   #idBytes = 0;
 
-  /** `answered` is called once, with the number of requests, when they get their answers. */
+  /**
+   * The callback `answered` runs once, when the batch succeeds or fails. It receives the number of requests in the batch.
+   */
   constructor(answered: (requests: number) => void) {
     this.#answered = answered;
   }

@@ -46,7 +46,8 @@ export class Replies {
 
   /**
    * Begins the answer to a read, and returns the writer for its payload. The caller writes the payload and calls `end`.
-   * Returns undefined when the connection is closed. `ageMs` is the age of the state, only for a stale read.
+   * Returns undefined when the connection is closed. For a stale read, `ageMs` says how far this node's data may be out of
+   * date.
    */
   beginRead(
     replyTo: ReplyTo,
@@ -67,8 +68,8 @@ export class Replies {
   }
 
   /**
-   * Sends an answer that contains `revision`. For a command, this is the revision of the database right after the command.
-   * It may be lower than the current one.
+   * Like `answer`, but reports the given `revision` instead of the current one. A reply to a command uses this to report the
+   * database's revision right after that command.
    */
   answerAt(
     replyTo: ReplyTo,

@@ -22,23 +22,23 @@ export const clientSnapshotsMax = 6;
  */
 export const finishedSnapshotsMax = 8;
 /**
- * The maximum number of bytes of snapshots that a node reads in one second, for all readers together. Without this
- * limit, snapshots could slow down the requests of clients.
+ * The rate limit for sending snapshots, in bytes per second, shared by all transfers from this node. Without it, snapshots
+ * could slow down client requests.
  */
 export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
 /**
- * Milliseconds that a snapshot stays open after its reader has lost the connection. Normally the reader connects again
- * sooner.
+ * After a snapshot's receiver loses its connection, the snapshot stays open for this many ms, so that the receiver can
+ * reconnect and continue.
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * Bounds the queue of requests for snapshot pieces that wait for the rate limit (`snapshotBytesPerSecondMax`). At this
- * length, further requests from clients get ErrBusy. Only a few clients can fetch snapshots at once.
+ * Requests for snapshot pieces are queued when they exceed `snapshotBytesPerSecondMax`. Once this many are queued, further
+ * requests from clients get ErrBusy. A short queue suffices, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
  * When snapshot transfers are throttled, a peer with more than this many pending requests gets ErrBusy instead of being
- * queued. Real members stay below the limit, but any process can claim to be a peer.
+ * queued. Real members never send that many. The limit protects against a process that only pretends to be a member.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 

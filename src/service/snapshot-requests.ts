@@ -46,8 +46,8 @@ interface Reading {
   sentBytes: number;
   readAtMs: number;
   /**
-   * The number of the last piece that was read. The piece itself is kept in `piece`, because the reader asks for it again
-   * when the reply got lost.
+   * The serial number of the last snapshot piece that was sent; -1 before the first. `piece` keeps its content, in case the
+   * reply is lost and the receiver retries.
    */
   number: number;
   piece: SnapshotPiece | undefined;
@@ -55,7 +55,7 @@ interface Reading {
 }
 
 /**
- * A request to open a snapshot that must contain the log entry `index`. The request waits until the store has this entry on
+ * A pending request to open a snapshot. It waits until the store has synced the changes of all log entries up to `index` to
  * disk.
  */
 interface Opening {
@@ -76,10 +76,10 @@ export interface SnapshotRequestsOptions {
 }
 
 /**
- * Sends the whole replicated state in pieces: to members that lack too much of the log, and to clients that make a backup.
+ * Serves snapshots of the replicated state, piece by piece: to members that are too far behind to catch up from the log, and
+ * to clients that make a backup.
  *
- * A snapshot consists of the files that belong to the store when the snapshot is opened. They are not copied. The store
- * keeps them on the disk until the snapshot is closed.
+ * Opening a snapshot copies nothing. It pins the store's current files, which stay on disk until the snapshot is closed.
  */
 export class SnapshotRequests {
   readonly #options: SnapshotRequestsOptions;
@@ -95,10 +95,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * The highest index up to which the log may be discarded: members that are fetching a snapshot will need the entries
-   * after it. Infinity if there are no such members.
+   * The highest log index that compaction may discard. A member that is fetching a snapshot will need all entries after the
+   * snapshot's index. Infinity if no member is fetching one.
    *
-   * A member is ignored once the log is much larger than its snapshot, because it is too slow ever to catch up.
+   * Once the log is much larger than a member's snapshot, that member is considered too slow to catch up, and is ignored.
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -110,8 +110,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Returns the size of the newest snapshot that the member `nodeId` reads from this node, and how many bytes of it were
-   * sent. Undefined when the member reads no snapshot.
+   * Returns the progress of the latest snapshot transfer to the member `nodeId`: bytes sent and total bytes. Returns
+   * undefined if there is no such transfer.
    */
   sentTo(nodeId: NodeId): SentState | undefined {
     const reading = [...this.#readings.values()].findLast(({ peer }) => peer === nodeId);
@@ -158,7 +158,7 @@ export class SnapshotRequests {
     }
   }
 
-  /** Called periodically. Closes abandoned snapshots, and retries the `#openings` that wait for a flush of the store. */
+  /** Called periodically. Closes abandoned snapshots, and retries the requests that wait for a store flush to open one. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [token, reading] of this.#readings) {
@@ -175,8 +175,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Drops all but the newest `finishedSnapshotsMax` completed transfers, either of members (`isOfPeers`) or of clients. The
-   * newest stay because their receivers may retry the last piece.
+   * Forgets completed snapshot transfers, except the newest `finishedSnapshotsMax`, whose receivers may still retry the last
+   * piece. Affects transfers to members if `isOfPeers` is true, and transfers to clients otherwise.
    */
   #forgetFinished(isOfPeers: boolean): void {
     const finished = [...this.#readings].filter(
@@ -185,7 +185,7 @@ export class SnapshotRequests {
     for (const [token, reading] of finished.slice(0, -finishedSnapshotsMax)) this.#close(token, reading);
   }
 
-  /** The number of snapshots that are not read to the end, and of requests that wait for a new snapshot. */
+  /** The number of unfinished snapshot transfers, including those that still wait for their snapshot to open. */
   get #openCount(): number {
     const readings = [...this.#readings.values()];
     return readings.filter(({ piece }) => piece?.end === undefined).length + this.#openings.length;
@@ -204,9 +204,9 @@ export class SnapshotRequests {
   }
 
   /**
-   * Answers a request for a new snapshot, which must include all log entries up to `index`. If the store has them on disk,
-   * opens the snapshot. Otherwise asks the store to write them, and refuses the request if the deadline has passed. Returns
-   * false if the request must still wait.
+   * Tries to open a snapshot that includes the changes of all log entries up to `index`. If the store has not synced those
+   * changes to disk yet, requests a flush, and refuses the request once its deadline has passed. Returns true if a reply was
+   * sent, and false if the request must keep waiting.
    */
   #settle({ replyTo, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, replies, level } = this.#options;
@@ -216,7 +216,7 @@ export class SnapshotRequests {
       replies.refuse(replyTo, "ErrBusy", "The state was not on the disk in time; try again");
       return true;
     }
-    // Send the history only to a member, which needs it to answer reads of the past. A backup has no history.
+    // Include old versions of keys only for a member, which must serve reads at past revisions. Backups omit them.
     const withHistory = peerOf(replyTo) !== undefined && level() >= historyLevel;
     const scan = store.scanDurable({ limit: localPrefix, withHistory });
     const token = ++this.#tokens;

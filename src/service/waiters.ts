@@ -4,7 +4,7 @@ import type { EntryId } from "../raft/types.ts";
 
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
 export interface Waiter<Reply> extends EntryId {
-  /** Sends the answer. Undefined after a timeout, if the waiter is kept only so that a retry can find its log entry. */
+  /** Sends the answer. Cleared when the request times out; the waiter may stay so that a retry can find its log entry. */
   reply: Reply | undefined;
   readonly deadlineMs: number;
   readonly session: SessionStamp | undefined;
@@ -16,9 +16,8 @@ export interface Waiter<Reply> extends EntryId {
  * The requests that wait for log entries. A waiter has the index **and** the term of its entry. If another leader has put a
  * different entry at the same index, the request must not get the result of that entry.
  *
- * The requests that wait for the same entry form a linked list, the chain. The chain stays until the entry is applied, even
- * if all its clients have got an answer. So when a client sends the command again, the request joins the chain, and the
- * command is not appended a second time.
+ * The requests that wait for the same entry form a linked list. The list stays until the entry is applied, even if all its
+ * requests have timed out. A retry can therefore join the list, instead of appending the command a second time.
  */
 export class Waiters<Reply> {
   readonly #byIndex = new Map<number, Waiter<Reply>>();
@@ -58,7 +57,10 @@ export class Waiters<Reply> {
     return true;
   }
 
-  /** Removes and returns the linked list of waiters for the log index `index`. The caller must check their term. */
+  /**
+   * Removes and returns the linked list of waiters for the log index `index`. The caller must compare their `term` with the
+   * applied entry's, because a new leader may have replaced the entry.
+   */
   take(index: number): Waiter<Reply> | undefined {
     const waiter = this.#byIndex.get(index);
     if (waiter === undefined) return undefined;

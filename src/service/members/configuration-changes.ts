@@ -36,7 +36,7 @@ export class ConfigurationChanges {
    */
   propose(replyTo: ReplyTo, wanted: Members): boolean {
     const { members, driver } = this.#options;
-    // Another change of the members is not complete. The client may try again after `leaveJoint` has completed it.
+    // An earlier membership change is still in its joint phase. The client may retry once that change is complete.
     if (isJoint(members())) {
       this.refuseAsChanging(replyTo);
       return false;
@@ -64,8 +64,8 @@ export class ConfigurationChanges {
   }
 
   /**
-   * If this node leads and its addresses, name or supported feature level differ from its entry in the member list,
-   * proposes an update. Followers use `OwnAddress` instead.
+   * Keeps the leader's own entry in the member list up to date: proposes a new configuration if its addresses, name or
+   * supported feature level have changed. Does nothing on a follower, where the class `OwnAddress` has this job.
    */
   updateOwnProfile(): void {
     const { raft, driver, members, nodeId, profile } = this.#options;

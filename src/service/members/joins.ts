@@ -21,8 +21,8 @@ export interface JoinsOptions extends MemberProgressOptions {
    */
   readonly levelInLog: () => number;
   /**
-   * Returns the address at which other members reach a node. The node has sent it in its hello. Undefined while the node
-   * is not connected.
+   * Returns the address for peer connections that the node `nodeId` announced in its handshake. Returns undefined while that
+   * node is not connected.
    */
   readonly announcedAddress: (nodeId: NodeId) => string | undefined;
 }
@@ -32,7 +32,7 @@ interface Refusal {
   readonly text: string;
 }
 
-/** The requests of servers that want to join, and of members whose address or name has changed. */
+/** Handles join requests. A new server sends one to become a learner; a member sends one to update its address or name. */
 export class Joins {
   readonly #options: JoinsOptions;
   readonly #configurations: ConfigurationChanges;
@@ -73,11 +73,11 @@ export class Joins {
   }
 
   /**
-   * Returns why a server must not join, or why a member must not change its entry. Undefined when it may.
+   * Returns why a join request is refused, or undefined if it is allowed.
    *
-   * A new server is refused while a member with the same address or name is active, because most likely both servers have
-   * the same configuration. A member may take an address that another member has, because the cluster recognizes members by
-   * their node ids.
+   * A new server is refused while an active member has the same address or name, because that suggests a copied
+   * configuration file. An existing member, however, may move to another member's address: members are identified by node
+   * id.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
     const { members, raft } = this.#options;
@@ -108,8 +108,9 @@ export class Joins {
   }
 
   /**
-   * Returns why a member's address change is refused, or undefined if it is allowed. While the member is connected, only
-   * the address from its handshake is allowed. This keeps a server with a copy of its data folder from taking its place.
+   * Returns why a member's address change is refused, or undefined if it is allowed. While the member is connected, only the
+   * address from its handshake is allowed. Otherwise a second server, started from a copy of the member's data folder, could
+   * displace the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
     const announced = this.#options.announcedAddress(member.nodeId);
@@ -137,8 +138,8 @@ export function problemOfProfile({ address, peerAddress = address, name }: Profi
 }
 
 /**
- * An address or a name that a member uses already. `verb` and `what` are words for the error message, for example "is at"
- * and "address".
+ * A conflict: a joining server wants an address or name (`value`) that the member `owner` already has. `verb` and `what` are
+ * words for the error message, for example "is at" and "address".
  */
 interface Taken {
   readonly owner: NodeId;

@@ -15,13 +15,13 @@ export interface MemberProgressOptions {
   readonly stateSentTo: (nodeId: NodeId) => SentState | undefined;
 }
 
-/** A member as this node knows it. Only the leader knows the optional fields. */
+/** A member and its replication progress. The progress fields below are set only when this node is the leader. */
 export interface MemberProgress extends Profile {
   readonly nodeId: NodeId;
   readonly role: string;
   /** The leader knows that the member has stored the log up to this index. */
   readonly match?: number;
-  /** The number of entries of the leader's log that the member may lack, and about how many bytes they take. */
+  /** How far the member may be behind the leader's log: in entries (`lag`), and in approximate bytes (`lagBytes`). */
   readonly lag?: number;
   readonly lagBytes?: number;
   /** Why a learner cannot become a voter yet. Undefined for a learner that has caught up, and for a voter. */

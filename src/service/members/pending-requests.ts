@@ -2,11 +2,14 @@ import type { Clock } from "../../env/clock.ts";
 import type { Replies, ReplyTo } from "../replies.ts";
 import { memberWaitersMax } from "../service-limits.ts";
 
-/** A request for a membership change or a leadership transfer, whose reply waits until that is complete. */
+/** A request to change the members or transfer the leadership. It is answered when the change or transfer is complete. */
 export interface PendingRequest {
   readonly replyTo: ReplyTo;
   readonly deadlineMs: number;
-  /** Checks whether the wait is over. If so, sends the reply or queues a follow-up request, and returns true. */
+  /**
+   * Polled while the request waits. Returns false to keep waiting. Returns true after it has sent the reply, or has queued a
+   * new `PendingRequest` for the next phase.
+   */
   readonly settle: () => boolean;
   /** Answers the request when this node loses the leadership before `settle` has returned true. */
   readonly lost: () => void;

@@ -12,7 +12,7 @@ import type { PendingRequests } from "./pending-requests.ts";
 /** Before a membership change, the leader waits at most this many ms for the future voters to show that they are alive. */
 const answerMsMax = 1_000;
 
-/** Returns whether a member has answered this leader after the request for the change arrived. See `heardSinceNow`. */
+/** Returns whether a member has responded to this leader since the membership change was requested. See `heardSinceNow`. */
 export type IsHeard = (nodeId: NodeId) => boolean;
 
 export interface VoterChangesOptions extends MemberProgressOptions {
@@ -23,8 +23,8 @@ export interface VoterChangesOptions extends MemberProgressOptions {
 /**
  * Handles the requests of operators that make learners voters, or remove members.
  *
- * 1. `start` waits up to `answerMsMax` for answers of the members that the change needs, because they may have crashed.
- * 2. `#change` checks the request against the current members and their answers, and proposes the joint configuration.
+ * 1. `start` waits up to `answerMsMax` for heartbeat responses, to check that the future voters are alive.
+ * 2. `#change` checks the request against the current members and those responses, and proposes the joint configuration.
  * 3. ConfigurationChanges proposes the final configuration. The request is answered when the final configuration is
  *    committed.
  */
@@ -40,9 +40,9 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a liveness check: has a member responded to this leader since this call, and within the last two election
-   * timeouts? Raft's own `isHeard` stays true for a while after a crash. Relying on it alone could create a configuration
-   * without a live majority.
+   * Returns a function that tests whether a member is alive: the member must have responded to this leader after
+   * `heardSinceNow` was called, and within the last two election timeouts. Raft's own `isHeard` is not enough, because it
+   * stays true for a while after a crash. A membership change could then leave the cluster without a live majority.
    */
   heardSinceNow(): IsHeard {
     const { raft, nodeId } = this.#options;
@@ -75,15 +75,15 @@ export class VoterChanges {
     this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
   }
 
-  /** Whether a majority of the future voters has answered, and every learner that becomes a voter. */
+  /** Whether `isHeard` (has responded) is true for every learner to be promoted, and for a majority of the future voters. */
   #hasEnough(change: VoterChange, isHeard: IsHeard): boolean {
     const after = afterJoint(withVoters(this.#options.members(), change)).incoming;
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
   /**
-   * Whether waiting for responses can succeed: the recently active members include a majority of the future voters, and
-   * every learner to be promoted.
+   * Whether it is worth waiting for the responses that a membership change needs. True if every learner to be promoted, and
+   * a majority of the future voters, were active recently.
    */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;
@@ -94,8 +94,8 @@ export class VoterChanges {
     const { members, replies } = this.#options;
     const plan = planChange(members(), change);
     if (plan.kind !== "done") {
-      // While another change is under way, the list of members is not final, and this request may still become valid. So the
-      // client gets "busy" and may try again.
+      // While another membership change is in progress, the member list is not final, so this request cannot be validated
+      // yet. Reply with ErrBusy, which lets the client retry.
       if (this.#configurations.isChanging) return this.#configurations.refuseAsChanging(replyTo);
       if (plan.kind === "refused") return replies.refuse(replyTo, "ErrMembers", plan.text);
       if (!this.#begin(replyTo, plan, isHeard)) return;

@@ -12,12 +12,12 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * A page that is a quarter full ends before the next multiple of this many revisions. So watchers that are behind at
- * different revisions come to the same position, and share their later pages.
+ * Once a page of events is a quarter full, it is cut off at the next revision that is a multiple of this number. Lagging
+ * watchers that started at different revisions thus reach the same page boundary, and can share the following pages.
  */
 const alignedRevisions = 128;
 
-/** Builds the pages (batches of events) for watchers. Watchers with the same selection and position share one page. */
+/** Builds the pages (batches of events) for watchers. Watchers that need exactly the same events share one page. */
 export class EventPages {
   readonly #clock: Clock;
   readonly #machine: StateMachine;
@@ -39,8 +39,8 @@ export class EventPages {
 
   /**
    * Returns the next page of a watcher. `events` must contain all events of `watcher.bucket` from the watcher's position to
-   * the revision `upTo`. Returns undefined when a compaction has removed a value. Throws a KvraftError when the store
-   * cannot be read.
+   * the revision `upTo`. Returns undefined if the page needs a value that compaction has discarded. Throws a KvraftError
+   * when the store cannot be read.
    */
   next(
     watcher: Watcher,

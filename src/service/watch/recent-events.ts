@@ -25,7 +25,7 @@ export function placeOf(events: readonly KeptEvent[], revision: number): number 
   return low;
 }
 
-/** Keeps the newest events of watched keys in memory, each one once for all watchers. */
+/** An in-memory cache of the newest changes to watched keys. All watchers share one copy of each event. */
 export class RecentEvents {
   /** The cached events, sorted by revision. */
   readonly events: KeptEvent[] = [];

@@ -6,13 +6,13 @@ import type { Position, Watcher } from "./watcher.ts";
 /** A page of events for a watcher, and the position at which the watcher's next page starts. */
 export interface Step extends Position {
   readonly page: EventPage;
-  /** About how many bytes the events of the page have. */
+  /** The approximate encoded size of the page's events, in bytes. */
   readonly bytes: number;
-  /** Whether the page ends with the newest event that its bucket had when the page was made. */
+  /** True if the page brings its watcher up to date: no newer event was waiting when the page was built. */
   readonly isNewest: boolean;
 }
 
-/** Keeps the last pages, for other watchers with the same selection and the same position. */
+/** Caches recently built pages of events, so that watchers with the same filter and history position can reuse them. */
 export class SharedPages {
   readonly #steps = new Map<
     string,
@@ -23,7 +23,8 @@ export class SharedPages {
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
-    // A late watcher needs a larger page. With the small pages of the others, it would never catch up.
+    // A page built for an up-to-date watcher (`isNewest`) usually has few events. Reuse it only briefly: a lagging watcher
+    // that received such small pages one by one would never catch up.
     return kept.step.isNewest && nowMs - kept.atMs > sharedMs ? undefined : kept.step;
   }
 
@@ -50,7 +51,7 @@ function isSame(a: Selection, b: Selection): boolean {
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&
-    // Empty bytes can stand for a missing `end`: a watch whose `end` is really empty is refused when it opens.
+    // Treating a missing `end` as empty bytes is unambiguous, because a watch with an empty `end` cannot be opened.
     equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

@@ -12,7 +12,7 @@ export class Stretch {
   /** The last revision whose events were loaded. */
   readonly upTo: number;
   readonly #from: number;
-  /** The serial number of the newest `Bucket` of watchers at load time. Newer buckets cannot use the loaded events. */
+  /** The serial number of the newest `Bucket` when the events were loaded. None were collected for buckets created later. */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();
 

@@ -13,7 +13,7 @@ export const watchTurnMs = 1;
 export const eventPageBytes = 64 * 1024;
 /** About how many bytes an event takes in a page besides its key and its values. */
 export const pageEventBytes = 24;
-/** The maximum number of bytes of recent events in memory, for all watchers together. Older events are in the store. */
+/** The memory limit, in bytes, for the event cache that all watchers share. Evicted events are read from the store. */
 export const recentBytesMax = 16 * 1024 * 1024;
 /** About how many bytes of memory an event or a record takes besides its key or value. */
 export const objectBytes = 128;
@@ -24,20 +24,23 @@ export const objectBytes = 128;
 export const stretchBytes = 256 * 1024;
 /** The time budget, in ms, for caching the values that watchers may still need before a compaction discards them. */
 export const preserveMs = 10;
-/** The interval of the cleanup in `Watches.sweep`, in ms. It drops cached events after one to two intervals. */
+/** How often `Watches.sweep` cleans up, in ms. A cached event is dropped when it is one to two such intervals old. */
 export const sweepEveryMs = 1_000;
 /**
- * Idle watchers get a progress report with the current revision on every fifth `Watches.sweep`. Without it, a client that
- * reconnects might resume from a revision that is already compacted.
+ * Idle watchers get a progress report with the current revision on every fifth `Watches.sweep`. Without these reports, a
+ * client that reconnects might resume from a revision that is already compacted.
  */
 export const sweepsPerProgress = 5;
 /**
- * In a bucket with at least `crowdMin` watchers, a watcher that has got all events rests for up to `restMs` milliseconds.
- * Without rests, each put would make a page for each watcher, until the processor is full.
+ * When at least `crowdMin` watchers share a key prefix, an up-to-date watcher waits up to `restMs` ms before its next page,
+ * so that events are batched. Otherwise every put would send a page to every watcher, and saturate the CPU.
  */
 export const crowdMin = 32;
 export const restMs = 10;
-/** The pages that watchers share are dropped when they take this many bytes. Their encoded forms take as much again. */
+/** The cache of event pages (`SharedPages`) is cleared at this size. Encoded copies of the pages about double its memory. */
 export const sharedBytesMax = 4 * 1024 * 1024;
-/** A page that ends with the newest event is shared for this many milliseconds: the time in which a crowd is served. */
+/**
+ * How long, in ms, a page of events built for one up-to-date watcher may be reused for further watchers. This is about the
+ * time needed to send the page to a large group.
+ */
 export const sharedMs = 5;

@@ -25,11 +25,14 @@ export interface WatchRequestsOptions {
   readonly watches: Watches;
   readonly replies: Replies;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Called when the connection has a new notice. The notice is sent at the end of this turn of the event loop. */
+  /** Called when a watch message was buffered on `connection`. It must be flushed at the end of this event loop turn. */
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
-/** State of all connections together: a cache of encoded pages of events, and the connections with a buffered page. */
+/**
+ * Shared by all connections. `encoded` caches the encoding of each page of events. `unwritten` lists the connections that
+ * have a page waiting to be written.
+ */
 interface Shared {
   readonly encoded: WeakMap<EventPage, Bytes>;
   readonly unwritten: Set<Notices>;
@@ -77,7 +80,7 @@ export class WatchRequests {
     if (watcher !== undefined) {
       if (type === "resume") return watches.resume(watcher);
       if (type === "progress") return watches.askProgress(watcher);
-      // A watch that is opened with a used id replaces the old watch.
+      // Both `close` and `open` get here: opening a watch with an id that is in use replaces the old watch.
       watches.close(watcher);
       notices.watchers.delete(id);
     }
@@ -88,15 +91,15 @@ export class WatchRequests {
 }
 
 /**
- * Holds the watches of one connection, and writes the server's messages (notices) to them. Consecutive identical pages of
+ * Holds the watches of one connection, and sends their messages (notices) to the client. Consecutive identical pages of
  * events are merged into one message with several watch ids.
  */
 class Notices {
   readonly connection: Connection<ConnectionInfo>;
   readonly watchers = new Map<number, Watcher>();
   /**
-   * How many watch messages were sent and watch requests received on this connection. The client checks both to detect
-   * loss.
+   * `count` is the number of watch messages sent on this connection, and `requestCount` the number of watch requests
+   * received. The client compares both with its own counts to detect lost frames.
    */
   count = 0;
   requestCount = 0;

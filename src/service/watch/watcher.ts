@@ -14,9 +14,9 @@ export interface WatchSink {
    * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
    */
   page(page: EventPage): void;
-  /** Called in response to `Watches.askProgress`, right after a page whose `upTo` says how far the watch has come. */
+  /** Answers `Watches.askProgress`. Called right after `page`; that page's `upTo` is the revision the watch has reached. */
   progress(): void;
-  /** The service has refused or ended the watch. This is the last call. */
+  /** Called when the service refuses or terminates the watch. The sink gets no further calls. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;
 }
 
@@ -50,11 +50,11 @@ export class Bucket {
 
 /** A watcher's cursor: where its next page of events starts. */
 export interface Position {
-  /** The first revision whose events were not all sent. */
+  /** The oldest revision that may still have events to send to the watcher. */
   readonly revision: number;
   /**
-   * How many events of `revision` to skip, because earlier pages have covered them. Counts all events of the watcher's
-   * `Bucket`, also filtered ones. 0 unless a page ended in mid-revision.
+   * If the previous page ended in the middle of `revision`, the number of that revision's events to skip; otherwise 0. The
+   * number refers to all events in the watcher's `Bucket`, including those that the watcher filters out.
    */
   readonly passed: number;
 }
@@ -75,7 +75,7 @@ export class Watcher implements Linked<Watcher>, Position {
   isProgressAsked = false;
   /** Flow control: true after a page with events was sent, until the client asks for the next one. */
   isPaused = false;
-  /** Whether the last page ended with the newest event of its time. */
+  /** Whether the watcher's last page brought it up to date: no newer event was waiting when that page was built. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

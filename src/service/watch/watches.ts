@@ -38,7 +38,7 @@ export interface WatchesOptions {
 
 interface SourceWatchers {
   readonly all: Set<Watcher>;
-  /** The watchers that wait until the client has read its earlier pages. */
+  /** The watchers that are paused because their connection's send buffer is full. */
   readonly blocked: LinkedList<Watcher>;
 }
 
@@ -51,12 +51,12 @@ interface Ending extends RefusalFacts {
 const firstChange = 2;
 
 /**
- * The watches of one node, which need not lead. This class does not depend on a network protocol. Each watcher gets the
- * events of its selection in order and exactly once, until it is closed or ends with a reason.
+ * Serves the watches on one node, leader or follower, independently of the network protocol. Each watcher gets its events in
+ * order and exactly once, until it is closed or fails. A watcher moves between these states:
  *
- *     idle --an event in its bucket--> ready --a page with events--> paused --resume--> ready --no more events--> idle
- *     ready --its events are not in memory--> behind --a stretch is read--> catching up --a page--> paused
- *     paused --resume, in a crowded bucket--> resting --some milliseconds--> ready
+ *     idle --a watched key changes--> ready --a page with events--> paused --resume--> ready --no more events--> idle
+ *     ready --its events are not in memory--> behind --they are loaded--> catching up --a page--> paused
+ *     paused --resume, if many watchers share its key prefix--> resting --some milliseconds--> ready
  */
 export class Watches implements HistoryListener {
   readonly #options: WatchesOptions;
@@ -92,9 +92,9 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Opens a watch for the events from the revision `from` on. A revision that this node has not reached is allowed: the
-   * client may come from a node that is ahead of this one. Calls the sink at once, with the first page or with a refusal.
-   * Returns undefined after a refusal.
+   * Opens a watch for the events from the revision `from` on. `from` may be above this node's current revision, because the
+   * client may have reconnected from a node that is further ahead. Calls the sink at once, with the first page or with a
+   * refusal. Returns undefined after a refusal.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
@@ -184,7 +184,7 @@ export class Watches implements HistoryListener {
 
   /**
    * Periodic upkeep: drops old cached events, sends the current revision to idle watchers, and protects the revisions that
-   * other watchers still need from automatic compaction. Called several times a second.
+   * lagging watchers still need from automatic compaction. Called several times a second.
    */
   sweep(): void {
     const { clock, machine, revisionsInUse } = this.#options;
@@ -244,7 +244,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Queues a bucket's idle watchers for sending, and advances them to `revision`. Being idle, they miss no earlier event.
+   * Moves a bucket's idle watchers to the `#ready` queue, and advances their position to `revision`. This skips no event,
+   * because an idle watcher has already received all earlier events of its bucket.
    */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
@@ -253,7 +254,7 @@ export class Watches implements HistoryListener {
     }
   }
 
-  /** All resting watchers go on together, so that they reach the same position and share their pages. */
+  /** Ends the batching delay (`restMs`) for all waiting watchers at once, so that they stay in step and can share pages. */
   readonly #endRest = (): void => {
     this.#rest = undefined;
     while (this.#resting.first !== undefined) this.#enqueue(this.#resting.first);
