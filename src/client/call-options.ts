@@ -14,7 +14,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Identifies a held lock. `kvraft lock` passes both fields to its child process, which can use them for `whileHeld`. */
+/** Identifies a held lock for the option `whileHeld`. `kvraft lock` passes both fields to the command that it runs. */
 export interface HeldLock {
   readonly key: GivenBytes;
   readonly fence: number;
@@ -38,8 +38,8 @@ export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number
 }
 
 /**
- * Wraps a call in a promise that `signal` can abort. `begin` starts the call and returns an abort handler, which must
- * reject the promise. `name` describes the call in error messages.
+ * Makes a promise that `signal` can abort. `begin` starts the work, like the executor of a Promise, and returns a
+ * function that cancels the work and rejects the promise. `name` describes the call in error messages.
  */
 export function abortable<T>(
   signal: AbortSignal | undefined,
@@ -69,7 +69,7 @@ export function abortable<T>(
         reject(error);
       },
     );
-    // A call that has already ended needs no listener.
+    // `begin` may have settled the promise synchronously, which leaves nothing to abort.
     if (!isSettled) signal.addEventListener("abort", abort, { once: true });
   });
 }

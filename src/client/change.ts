@@ -33,10 +33,7 @@ export type SendChange = <Result>(
   options: WriteOptions,
 ) => Promise<Result>;
 
-/**
- * Returns a transaction as a change for the write queue. Throws TypeError when it has too many comparisons and
- * operations.
- */
+/** Wraps a transaction in a `Change`. Throws TypeError if the transaction has too many parts or is nested too deeply. */
 export function changeOf(transaction: Transaction, ignoresResults = false): Change {
   return { type: "transaction", transaction, bytes: bytesIn(transaction), ignoresResults };
 }
@@ -53,7 +50,10 @@ export function methodOf({ type }: Change): Method {
   return type === "delete" ? method.delete : method.propose;
 }
 
-/** Encodes the change as a command into `body`. The time and user fields stay 0, because the leader fills them in. */
+/**
+ * Encodes the change as a command into `body`. The timestamp and the user's identity are left at 0 for the leader to fill
+ * in.
+ */
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
   const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
   const { type } = change;

@@ -32,7 +32,10 @@ export class ClientCore {
   readonly reads: ReadWindow;
   /** Returns a random string that is unique across all clients. Session names and lease ids are made from it. */
   readonly newName: () => string;
-  /** Queues a write whose arguments are already validated. With `whileHeld`, makes the write conditional on that lock. */
+  /**
+   * Queues a write whose arguments are already validated. If the options name a lock in `whileHeld`, the servers apply
+   * the write only while that lock is held.
+   */
   readonly send: SendChange = withLockCondition((name, change, read, options) =>
     this.write(name, () => change, read, options),
   );

@@ -11,7 +11,7 @@ import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./given-options.ts";
 
-/** For each connection that `getClientEnds` has created, the `timeout` from its configuration file, in ms. */
+/** Remembers the `timeout` (ms) of the configuration file from which `getClientEnds` created each connection. */
 const configuredTimeouts = new WeakMap<ClientEnd, number>();
 
 /** Returns the configuration file's `timeout` in ms if `getClientEnds` created these connections, otherwise undefined. */
@@ -21,8 +21,8 @@ export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefi
 
 /**
  * Reads a client configuration file (YAML: `servers`, `timeout` and `clusterId`), and returns one ClientEnd (a connection
- * to one server) for each server. A client made from them uses `timeout` and `clusterId` as its defaults. Throws a
- * KvraftError with the code `CONFIG` when the file is missing or wrong.
+ * to one server) for each server. A client that gets these connections uses the file's `timeout` and `clusterId` as its
+ * defaults. Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const text = readConfigFile(path, configBytesMax);

@@ -1,17 +1,16 @@
 /**
- * At most this many writes of one client are in flight: sent, but not answered yet. When the client repeats a write,
- * the servers must still know its result. So they keep the results of twice as many writes of each client
- * (kv/state-limits.ts).
+ * The maximum number of writes that one client has in flight (sent, but not answered yet). Any of them may be retried, so
+ * this must not exceed the number of results that the servers keep per session (kv/state-limits.ts).
  */
 export const inFlightMax = 128;
 /**
- * The writes of one client that are in flight have at most this total size, in bytes. A single larger write is sent
- * alone. Reads share the connection and wait behind these writes, so a higher limit would delay reads too much.
+ * The maximum total size of one client's writes in flight, in bytes. A write above this size is sent alone. The limit
+ * keeps reads from waiting too long behind writes on the same connection.
  */
 export const inFlightBytesMax = 16 * 1024 * 1024;
 /**
- * At most this many reads of one client are in flight: sent, but not answered yet. More reads would not make a server
- * faster, and a read that waits in the client costs less.
+ * At most this many reads of one client are in flight: sent, but not answered yet. Further reads are queued in the
+ * client, because sending more would not make the server answer faster.
  */
 export const readsInFlightMax = 1024;
 /**
@@ -25,11 +24,11 @@ export const attemptTimeoutMs = 1500;
  */
 export const connectPatienceMs = 300;
 /**
- * Attempts with a timeout of at most this many ms, just before the call's deadline, can time out even on a healthy server.
- * The call then reports the previous attempt's failure, if any, because it is more informative.
+ * An attempt just before a call's deadline gets a very short timeout. If it had at most this many ms, timing out says
+ * little about the server, so the call's error message gives the previous attempt's failure instead.
  */
 export const lastMomentMs = 50;
-/** The default reason in a call's error message, used until an attempt has failed and supplies a real one. */
+/** The reason in the error message of a call that ends before any of its attempts has failed. */
 export const noneAsked = "no server was asked";
 /**
  * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
@@ -37,15 +36,15 @@ export const noneAsked = "no server was asked";
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * A call is rejected this many ms after its deadline. That gives its last attempt time to report whether the request was
- * sent, which decides between the outcomes `not-done` and `unknown`.
+ * How long after its deadline an overdue call is rejected, in ms. The delay lets the last attempt report whether it sent
+ * the request: if no attempt did, the outcome is `not-done` rather than `unknown`.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */
 export const clientCloseGraceMs = 1000;
 /** How long `status()` waits for each node's answer, in ms. */
 export const statusTimeoutMs = 1000;
-/** `members()` looks for the leader for at most this long, in ms. Then it accepts the list of any other member. */
+/** How long `members()` tries to get the member list from the leader, in ms, before it accepts a follower's list. */
 export const membersPatienceMs = 2000;
 /**
  * The timeout for fetching one piece of a snapshot is split among this many attempts, so that there is time to retry
@@ -58,8 +57,8 @@ export const snapshotTriesMin = 3;
  */
 export const pageBytes = 256 * 1024;
 /**
- * The largest number of keys, and of their bytes, in one request of `getMany`. For more keys, the client sends several
- * requests, which all read the same revision.
+ * Limits on the number and total size of the keys in one request. `getMany` splits a longer list into several requests,
+ * which all read the same revision.
  */
 export const keysPerRequestMax = 5000;
 export const keyBytesPerRequestMax = 1024 * 1024;
@@ -69,8 +68,8 @@ export const keyBytesPerRequestMax = 1024 * 1024;
  */
 export const keysPerSliceMax = 5000;
 /**
- * The longest backoff of `update` and `rename` after a conflicting write, in ms. With a longer one, a client could time
- * out while its competitors keep succeeding.
+ * The longest backoff of `update` and `rename` after a conflicting write, in ms. It is short so that a client that has
+ * lost several conflicts still gets enough retries before its timeout.
  */
 export const conflictPauseMsMax = 100;
 /**

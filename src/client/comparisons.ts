@@ -4,7 +4,7 @@ import { checkWhole } from "./given-numbers.ts";
 import { shown } from "./given-options.ts";
 import { type GivenRange, isRange, keyOf, rangeOf } from "./given-range.ts";
 
-/** A condition of a transaction. The functions in `compare` make it. */
+/** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
 export class Comparison {
   /** The comparison in the form that is sent to the servers. */
   readonly asked: WireComparison;

@@ -17,8 +17,8 @@ export type BatchChange =
   | { readonly type: "delete"; readonly key: GivenBytes };
 
 /**
- * Writes that the client sends as a transaction, for example `increment`. Each method rejects with TypeError when an
- * argument is not valid.
+ * Implements the client's convenience writes, such as `increment` and `compareAndSet`, as one transaction each. Each
+ * method rejects with TypeError when an argument is not valid.
  */
 export class CompoundWrites {
   readonly #send: SendChange;
@@ -27,7 +27,10 @@ export class CompoundWrites {
     this.#send = send;
   }
 
-  /** Sends a put as a transaction, because the plain put command cannot carry a time to live, a lease or `whileHeld`. */
+  /**
+   * Sends a put with a time to live, a lease or `whileHeld`. It needs a transaction: the plain put command has no
+   * options.
+   */
   async put(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<number> {
     const put = putOf(keyOf(key), valueBytes(value), lifetimeOf(options));
     return this.#send("put", changeOf(transactionOf([], [put])), readRevision, options);
@@ -116,7 +119,7 @@ export class CompoundWrites {
   }
 }
 
-/** Returns a transaction that does nothing when a comparison is false, or when one of its operations fails. */
+/** Builds a transaction that runs `ifTrue` if all comparisons hold. If one operation fails, none takes effect. */
 export function transactionOf(comparisons: readonly Comparison[], ifTrue: readonly Operation[]): Transaction {
   return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse: [] };
 }
@@ -142,7 +145,7 @@ function operationOf(change: BatchChange): Operation {
   );
 }
 
-/** Reads whether all comparisons of a transaction were true. This is the first byte of its result. */
+/** Decodes the first byte of a transaction's result: whether all comparisons were true. */
 function readIsTrue(payload: ByteReader): boolean {
   return payload.u8() === 1;
 }
@@ -152,8 +155,8 @@ export function readRevision(_: ByteReader, { revision }: AnswerHead): number {
 }
 
 /**
- * Reads the sum from the result of a transaction with a single `add`. Two bytes come before it: `isTrue`, and the status
- * of the operation.
+ * Decodes the sum that a transaction with a single `add` returns. Skips the result's first two bytes: whether the
+ * comparisons were true, and the status of the `add`.
  */
 function readSum(payload: ByteReader): bigint {
   payload.pass(2);

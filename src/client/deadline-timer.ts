@@ -17,10 +17,7 @@ export class DeadlineTimer {
     this.#expired = expired;
   }
 
-  /**
-   * Makes the timer fire soon after this deadline, or earlier if another call has an earlier deadline. `deadlineMs` is
-   * a time of the monotonic clock.
-   */
+  /** Registers a deadline on the monotonic clock. Reschedules the timer if this deadline is the earliest one. */
   watch(deadlineMs: number): void {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();

@@ -4,16 +4,14 @@ import { type Bytes, copyBytes, toUtf8 } from "../lib/bytes.ts";
 export type GivenBytes = string | ArrayBufferLike | ArrayBufferView;
 
 /**
- * A key or a value as the client keeps it until it is sent. Text stays text, because it takes less memory than its
- * bytes and cannot change.
+ * A key or value that waits to be sent: either a private copy of the caller's bytes, or the caller's string, which is
+ * immutable and needs no copy.
  */
 export type KeptBytes = string | Bytes;
 
 /**
- * Returns a copy of a key or a value, so that the program may use its buffer again at once. From a view, for example a
- * Uint16Array, it copies the bytes that the view covers. Throws TypeError when `given` is neither text nor bytes. Also
- * throws TypeError for text with half of a surrogate pair: UTF-8 cannot express it, and two different keys would become
- * the same key.
+ * Validates a key or value. Bytes are copied, so that the caller may reuse its buffer at once; a string is returned as it
+ * is. Throws TypeError for any other type, and for a string with a lone surrogate, which UTF-8 cannot encode.
  */
 export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
   if (typeof given === "string") return checkText(what, given);
@@ -47,8 +45,8 @@ function checkText(what: string, text: string): string {
 }
 
 /**
- * Throws TypeError when the buffer is detached, because its bytes were transferred to another thread or buffer. A view
- * of such a buffer is empty, so the client would store an empty key or value.
+ * Throws TypeError if the buffer is detached, for example after a transfer to another thread. Such a buffer looks empty,
+ * so without this check the client would silently store an empty key or value.
  */
 function checkAttached(what: string, buffer: ArrayBufferLike): void {
   try {
@@ -60,8 +58,8 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
 }
 
 /**
- * Throws TypeError when the buffer was made shorter and now ends before the view does. The length of such a view is 0,
- * so the client would store an empty key or value.
+ * Throws TypeError if the view is out of bounds because its resizable buffer has shrunk. Such a view looks empty, so
+ * without this check the client would silently store an empty key or value.
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {

@@ -6,15 +6,15 @@ import { shown } from "./given-options.ts";
 export type GivenLease = string | { readonly id: string };
 
 /**
- * Options of a put that make its key expire. Without them, the put removes the key's time to live and lease. Pass "keep"
- * to preserve either one. A key that has both is deleted as soon as either runs out.
+ * Options of a put that make its key expire. By default, a put clears the key's previous time to live and lease;
+ * `ttlMs: "keep"` and `lease: "keep"` preserve them. A key with both is deleted as soon as either expires.
  */
 export interface GivenLifetime {
   /** The servers delete the key after this time, in ms: from 10 ms to 10 years. */
   readonly ttlMs?: number | "keep" | undefined;
   /**
-   * The servers delete the key at this time, in ms since 1970. A time in the past deletes the key at once. Give either
-   * this option or `ttlMs`.
+   * The servers delete the key at this time, in ms since 1970. A time in the past deletes the key at once. Cannot be
+   * combined with `ttlMs`.
    */
   readonly expires?: number | undefined;
   /** The servers delete the key when this lease ends. If it has ended already, the write fails with `ErrNoLease`. */
@@ -31,7 +31,7 @@ export function givesLifetime({ ttlMs, expires, lease }: GivenLifetime): boolean
   return ttlMs !== undefined || expires !== undefined || lease !== undefined;
 }
 
-/** Returns the options as fields of a put. Throws TypeError when one is not valid. */
+/** Converts the caller's expiry options into the fields of a put operation. Throws TypeError for an invalid option. */
 export function lifetimeOf({ ttlMs, expires, lease }: GivenLifetime): PutLifetime {
   if (ttlMs !== undefined && expires !== undefined)
     throw new TypeError("Cannot use ttlMs and expires together: give only one of them");

@@ -1,7 +1,4 @@
-/**
- * Checks of the arguments that a program passes to make a client. A wrong argument is reported at once, because later
- * it would cause an error that is hard to explain.
- */
+/** Validates the arguments for creating a client, so that a mistake throws at once and not in some later call. */
 import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
 
@@ -40,7 +37,7 @@ export function checkServers(given: GivenServers): Address[] {
     throw new TypeError(
       `Cannot use ${shown(given)} as servers: wanted a URL such as ${exampleUrl}, or a list of addresses`,
     );
-  // The message does not repeat this URL, because a password must not reach a log.
+  // A URL with "@" may contain a password. Keep it out of the error message, which may be logged.
   if (given.includes("@"))
     throw new TypeError(`Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}`);
   return [...new Set(splitServers(given))].map(checkAddress);

@@ -7,9 +7,9 @@ import { shown } from "./given-options.ts";
 export interface GivenRange {
   /** Only keys that begin with this text or these bytes. */
   readonly prefix?: GivenBytes;
-  /** Only this key and later ones. */
+  /** The inclusive lower bound. */
   readonly start?: GivenBytes;
-  /** Only keys before this one. When it is not after `start`, the range is empty. */
+  /** The exclusive upper bound. If `end` <= `start`, the range is empty. */
   readonly end?: GivenBytes;
 }
 
@@ -49,7 +49,7 @@ export function isRange(given: unknown): given is GivenRange {
   );
 }
 
-/** Does the same as `rangeOf`, but refuses a range without bounds, which would delete all keys. Throws TypeError. */
+/** Like `rangeOf`, but throws TypeError for a range without any bound, so that `{}` cannot delete all keys by accident. */
 export function rangeToDelete(given: GivenRange): KeyRange {
   const range = rangeOf(given);
   if (given.prefix !== undefined || given.start !== undefined || given.end !== undefined) return range;

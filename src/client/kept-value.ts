@@ -10,7 +10,10 @@ import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
  */
 const smallBytes = 4096;
 
-/** Returns `value`, a view of the receive buffer `source`, or a copy if the view would keep too much memory alive. */
+/**
+ * Prepares `value`, a view into the receive buffer `source`, for the caller to keep. Copies it if it is small, or much
+ * smaller than `source`, because a view keeps the whole buffer in memory.
+ */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
 }

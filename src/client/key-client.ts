@@ -32,7 +32,7 @@ import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
 import { readStale, type Stale, type StaleOptions } from "./stale-read.ts";
 import { NewTransaction } from "./transaction-builder.ts";
 
-/** The calls of a KVClient that read and write keys. KVClient says what all calls guarantee. */
+/** The base class of `KVClient`, with the methods that read and write keys. See `KVClient` for their guarantees. */
 export class KeyClient {
   readonly #core: ClientCore;
   readonly #ranges: RangeReads;
@@ -84,9 +84,9 @@ export class KeyClient {
    * Reads the keys of a range with their values, in the order of the keys. Without `prefix`, `start` and `end` these are
    * all keys. Throws TypeError when an option is not valid.
    *
-   * All records come from one revision: `revision` of the result. At most two pages of records are in memory, and leaving
-   * the loop early cancels the scan. The timeout applies to each page separately. A loop that goes on for a long time may
-   * reject with the code `ErrCompacted`, because the servers keep old revisions only for some time.
+   * All records come from one revision, which `Scan.revision` reports. At most two pages of records are in memory, and
+   * leaving the loop early cancels the scan. The timeout applies to each page separately. A loop that goes on for a long
+   * time may reject with the code `ErrCompacted`, because the servers keep old revisions only for some time.
    *
    * @example
    * for await (const { keyText, valueText } of client.scan({ prefix: "user/" })) console.log(keyText, valueText);
@@ -101,8 +101,8 @@ export class KeyClient {
   }
 
   /**
-   * Reads the changes of a key that the servers still keep, the newest first. With `revision`, leaves out later changes.
-   * Use the result like that of `scan`.
+   * Reads a key's history, newest version first, as far back as the servers keep it. The option `revision` leaves out
+   * newer versions. Iterate over the result with `for await`.
    */
   versions(key: GivenBytes, options: VersionsOptions = {}): Scan<KeyVersion> {
     return this.#ranges.versions(key, options);
@@ -113,8 +113,8 @@ export class KeyClient {
    * be. This works without a leader and without a majority: the client asks one server after the other until one
    * answers.
    *
-   * Rejects with a KVError. The code `ErrStale` (outcome `refused`) says that every state that was found is older than
-   * `maxAgeMs` or has an unknown age. Otherwise the outcome is `not-done`.
+   * Rejects with a KVError. The code `ErrStale` (outcome `refused`) means that servers answered, but none could guarantee
+   * `maxAgeMs`. All other failures have the outcome `not-done`.
    */
   async getStale(key: GivenBytes, options: StaleOptions = {}): Promise<Stale<KeyRecord>> {
     const kept = keepBytes("key", key);
@@ -133,7 +133,8 @@ export class KeyClient {
    * applied. Resolves with the revision of the write. Rejects with a KVError. Its outcome is `unknown` when the write was
    * sent and no answer came in time.
    *
-   * With `ttlMs` or `lease`, the servers delete the key later. Without them, the key loses its time to live and its lease.
+   * With `ttlMs` or `lease`, the servers delete the key later. A put without these options clears any time to live or
+   * lease that the key had.
    */
   put(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<number> {
     if (options.whileHeld !== undefined || givesLifetime(options))
@@ -155,8 +156,8 @@ export class KeyClient {
   }
 
   /**
-   * Lets the servers delete a key after `ttlMs` milliseconds: from 10 ms to 10 years. Its value and its lease stay.
-   * Resolves with false when the key does not exist. Rejects as `put` does.
+   * Sets a key's time to live, from 10 ms to 10 years, without changing its value or lease. Resolves with false when the
+   * key does not exist. Rejects as `put` does.
    */
   expire(key: GivenBytes, ttlMs: number, options: WriteOptions = {}): Promise<boolean> {
     return this.#compound.expire(key, ttlMs, options);
@@ -167,7 +168,7 @@ export class KeyClient {
     return this.#compound.persist(key, options);
   }
 
-  /** Sets the value of a key that does not exist. Resolves with false when it exists. Rejects as `put` does. */
+  /** Creates a key only if it does not exist yet, and resolves with whether it did so. Rejects as `put` does. */
   putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions = {}): Promise<boolean> {
     return this.#compound.putIfAbsent(key, value, options);
   }
@@ -200,8 +201,8 @@ export class KeyClient {
 
   /**
    * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text, and resolves with the sum. A missing key
-   * counts as 0. Rejects as `put` does, also with the code `ErrNotNumber` or `ErrOverflow` (outcome `done`; nothing was
-   * changed).
+   * counts as 0. Rejects as `put` does. If the value is not such an integer (`ErrNotNumber`) or the sum does not fit
+   * (`ErrOverflow`), the key stays unchanged and the call rejects with the outcome `done`.
    */
   increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
     return this.#compound.increment(key, by, options);
@@ -217,10 +218,9 @@ export class KeyClient {
   }
 
   /**
-   * Deletes the keys of a range, and resolves with their number. Up to 10,000 keys are deleted atomically. **A larger
-   * range is deleted in slices**, one after the other: other programs may see that a part is gone, and the time limit
-   * holds for each slice. When such a call fails, a part of the keys may be deleted; then the outcome is `unknown`.
-   * Repeat the call to delete the rest. Otherwise it rejects as `put` does.
+   * Deletes the keys of a range, and resolves with how many were deleted. Up to 10,000 keys are deleted atomically. **A
+   * larger range is deleted in slices**, each with its own timeout, so readers may see it partly deleted. Rejects as
+   * `put` does. A failure after the first slice has the outcome `unknown`: repeat the call to delete the rest.
    */
   async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);
@@ -240,14 +240,13 @@ export class KeyClient {
   }
 
   /**
-   * Replaces the value of a key by the value that `next` returns for it. Resolves with the revision of the write. `next`
-   * gets the value as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it.
-   * The key keeps its time to live and its lease.
+   * Atomically replaces a key's value with `next(value)`. Resolves with the revision of the write. `next` gets the value
+   * as text. A value that is not UTF-8 text is refused with the code `NotText`: use `updateBytes` for it. The key keeps
+   * its time to live and its lease.
    *
    * When another program changes the key meanwhile, the client calls `next` again with the newer value, until the time
-   * limit has passed. `next` gets undefined when the key does not exist. It may return undefined to delete the key, or
-   * throw to give up; then nothing is changed, and the call rejects with the same error. Otherwise it rejects as `put`
-   * does.
+   * limit has passed. `next` gets undefined when the key does not exist. If `next` returns undefined, the key is deleted.
+   * If `next` throws, nothing is changed and `update` rejects with that error. Other failures are those of `put`.
    *
    * @example
    * await client.update("visits", (value) => `${Number(value ?? 0) + 1}`);
@@ -262,11 +261,11 @@ export class KeyClient {
   }
 
   /**
-   * Begins a transaction. `compare` makes its conditions, and `operations` its operations. `await` runs it. Operations
-   * that only read are possible, too. All changes have one revision, and other programs see all of them or none.
+   * Returns a transaction builder. Create conditions with `compare`, and reads and writes with `operations`. Await the
+   * builder to run the transaction. All changes have one revision, and other programs see all of them or none.
    *
-   * A condition that is false is no error: `isTrue` of the result says which operations have run. Rejects as `put` does.
-   * With `whileHeld`, neither `then` nor `else` runs after the lock was lost.
+   * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. With
+   * `whileHeld`, neither `then` nor `else` runs after the lock was lost.
    *
    * @example
    * const { isTrue, results } = await client
@@ -280,10 +279,9 @@ export class KeyClient {
   }
 
   /**
-   * Makes `revision` the oldest revision that can be read, so that the servers can free the space of older values. Without
-   * `revision`, only the present state can be read afterwards. The servers also do this by themselves: see `history` in
-   * their configuration. Resolves with the oldest revision that can be read. Rejects as `put` does. The code `ErrRevision`
-   * says that older revisions are gone already, or that `revision` is in the future.
+   * Discards the history before `revision` (default: the current revision) to free space. Resolves with the oldest
+   * revision that is still readable. The servers also compact automatically: see their setting `history`. Rejects as
+   * `put` does, or with `ErrRevision` if `revision` is already discarded or does not exist yet.
    */
   async compact(revision?: number, options: CallOptions = {}): Promise<number> {
     const change = { type: "compact", revision: checkRevision(revision) } as const;

@@ -14,7 +14,7 @@ export interface TimedOptions extends CallOptions {
  */
 export class KeyTurns {
   readonly #clock: Clock;
-  /** For each key with a running call, the functions that start the waiting calls, in order. */
+  /** For each locked key, the queue of callbacks that wake the calls waiting for its mutex. */
   readonly #waiting = new Map<string, (() => void)[]>();
 
   constructor(clock: Clock) {
@@ -62,7 +62,7 @@ export class KeyTurns {
   }
 }
 
-/** Returns a key as text, for use in a Map: a Map cannot compare bytes. */
+/** Converts a key to a string for use as a Map key, because a Map compares byte arrays by identity. */
 export function nameOfKey(key: Bytes): string {
   return Buffer.prototype.latin1Slice.call(key as Buffer, 0, key.length);
 }

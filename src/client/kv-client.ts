@@ -140,7 +140,7 @@ export interface SnapshotOptions {
 
 /**
  * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, or the connections that
- * `getClientEnds` or `clientEndsOf` has made. The client closes them when it is closed. Throws TypeError when an
+ * `getClientEnds` or `clientEndsOf` has made. Closing the client closes these connections. Throws TypeError when an
  * argument is not valid, or when a connection belongs to another client.
  */
 export function makeKVClient(
@@ -156,8 +156,8 @@ export function makeKVClient(
  *
  * - A read is linearizable: it sees every write that was acknowledged before the read began. Only `getStale` may miss
  *   the newest writes.
- * - A write that resolves was applied exactly once, and a write that rejects at most once, however often the client has
- *   sent it. Writes are applied in the order of the calls.
+ * - Retries never duplicate a write: it was applied exactly once if it resolves, and at most once if it rejects. Writes
+ *   are applied in the order of the calls.
  * - A call that fails rejects with a KVError. Its `outcome` says whether the call may have changed anything.
  * - A call with an argument that is not valid rejects with a TypeError, and nothing is sent.
  *
@@ -195,11 +195,11 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Watches a key, a prefix or a range. The loop gets each revision that changes these keys, in order, exactly once, and
-   * with all its events together. When a server fails, the watch continues on another one; it waits for a server as long as
-   * necessary. A slow loop loses nothing and needs no more memory. Throws TypeError when an option is not valid.
+   * Watches a key, a prefix or a range. Yields exactly one update for each revision that changes these keys, in order.
+   * When its server fails, the watch moves to another one, and retries until it finds one. The server waits for a slow
+   * consumer, so events are neither dropped nor piled up in memory. Throws TypeError when an option is not valid.
    *
-   * Without `from`, the watch starts a moment after this call. To be sure that it sees a write, wait for `started` first.
+   * Without `from`, the watch starts a moment after this call. Await `started` before a write that the watch must see.
    *
    * The loop throws a KVError when the watch cannot go on:
    *
@@ -240,12 +240,12 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Waits until this call holds the lock `name`. Calls get the lock one at a time, in the order in which the servers have
-   * received them. A second call of the same program waits, too. The lock uses keys that begin with `name` and "/".
+   * Acquires the lock `name`. Waiters get the lock in the order in which their requests reached the servers. The lock is
+   * not reentrant. Its queue of waiters is stored as keys with the prefix `name + "/"`.
    *
-   * Rejects with a KVError: `Locked` after `waitMs`, `Aborted`, or as `put` does when it cannot join the lock's queue.
-   * Once it waits behind another holder, it keeps waiting through cluster outages. `signal` cancels only the wait; it
-   * does not release an acquired lock.
+   * Rejects with `Locked` if the lock is still taken after `waitMs`. Joining the queue is a write, and can fail like
+   * `put`. Once queued behind a holder, the call keeps waiting through cluster outages. `signal` cancels only the wait,
+   * with `Aborted`; it does not release an acquired lock.
    *
    * @example
    * await using lock = await client.lock("report");
@@ -256,16 +256,17 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Waits until this program leads the election `name`. Other programs then see `value`, for example an address, with
-   * `leaderOf` and `observe`. An election is a lock with a value, so it waits and rejects as `lock` does.
+   * Campaigns in the application-level election `name`, and resolves once this program has won. Other programs can read
+   * the winner's `value`, such as its address, with `leaderOf` and `observe`. An election is a lock with a value, so the
+   * call waits and rejects as `lock` does.
    */
   async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
     return new Leadership(await this.#acquire(name, value, options), this);
   }
 
   /**
-   * Returns the record of the leader of an election, or of the holder of a lock; undefined when there is none. `created`
-   * of the record is the fencing token. Rejects as `get` does.
+   * Looks up who currently leads the election or holds the lock `name`. Returns that holder's key and value, or undefined
+   * if there is no holder. The record's `created` revision is the fencing token. Rejects as `get` does.
    */
   async leaderOf(name: GivenBytes, options: CallOptions = {}): Promise<ScannedRecord | undefined> {
     return (await new LockQueue(this, name).read(options)).records[0];
@@ -281,10 +282,10 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Asks every known server for its status. The list begins with the servers that the client was made with, in their
-   * order. The other members follow. A server that does not answer within a second has `reachable: false`, and `error`
-   * says why. A member is also reported as unreachable when a different node answers at its address. Rejects only when
-   * the client is closed.
+   * Asks every known server for its status. The result lists the configured servers first, in order, followed by the
+   * members that the client has discovered. A server that does not answer within a second has `reachable: false`, and
+   * `error` says why. A member is also reported as unreachable when a different node answers at its address. Rejects only
+   * when the client is closed.
    */
   async status(): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");
@@ -294,9 +295,9 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Returns the members of the cluster, as the leader knows them. The client looks for the leader for up to two
-   * seconds, or less if the time limit of the call is shorter. Then it returns the list of another member. That list
-   * does not say how much of the log each member has. Rejects with a KVError when no server answers.
+   * Returns the leader's list of cluster members. If no leader answers within two seconds (or the call's timeout, if
+   * shorter), falls back to a follower's list, which lacks replication progress. Rejects with a KVError when no server
+   * answers.
    */
   async members(options: CallOptions = {}): Promise<MemberList> {
     const list = await this.#members.list(options);
@@ -305,13 +306,13 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Changes the members of the cluster. A single change can make learners voters, remove members and replace voters by
-   * learners. The promise resolves when the change is complete.
+   * Changes the members of the cluster. A single change can promote learners to voters, remove members and replace voters
+   * by learners. The promise resolves when the change is complete.
    *
-   * Parts of the change that were made earlier have no effect, so the same call may be repeated. If any part is
-   * impossible, the leader refuses the whole change. Rejects with a KVError. The code `ErrMembers` says that the change
-   * does not fit the present members, or that a node id is not valid. The code `ErrBehind` says that a learner does not
-   * have enough of the log yet: try again later. The outcome is `unknown` when the answer was lost.
+   * The call is safe to repeat: parts that are already in effect are skipped. If any part is impossible, the leader
+   * refuses the whole change. Rejects with a KVError. The code `ErrMembers` says that the change does not fit the present
+   * members, or that a node id is not valid. The code `ErrBehind` says that a learner does not have enough of the log
+   * yet: try again later. The outcome is `unknown` when the answer was lost.
    */
   changeMembers(change: MemberChange, options: CallOptions = {}): Promise<void> {
     return this.#members.change(change, options);
@@ -322,8 +323,7 @@ export class KVClient extends KeyClient {
    * voter with the longest log. The promise resolves when `to` leads or, without `to`, when the old leader no longer
    * leads. Rejects with a KVError.
    *
-   * When an answer is lost, the client repeats the request, and the new leader may receive it. Without `to`, the new
-   * leader then transfers the leadership once more.
+   * Without `to`, the leadership may move twice: if an answer is lost, the client's retry can reach the new leader.
    */
   transferLeadership(to?: string, options: CallOptions = {}): Promise<void> {
     return this.#members.transferLeadership(to, options);
@@ -332,8 +332,8 @@ export class KVClient extends KeyClient {
   /**
    * Opens a snapshot: the whole state of one node at one moment. The program reads it chunk by chunk (see
    * SnapshotStream), and must read it to its end or close it. Rejects with a KVError when the client finds no leader or
-   * the node opens no snapshot. Each of these two steps, and later each chunk, may take as long as the client's
-   * `timeoutMs`.
+   * the node cannot open a snapshot. The client's `timeoutMs` applies separately to finding the leader, opening the
+   * snapshot and fetching each chunk.
    *
    * @example
    * const snapshot = await client.snapshot({ fresh: true });
@@ -361,7 +361,7 @@ export class KVClient extends KeyClient {
    * resolves within about a second, even when a server hangs. Then the client no longer keeps the process alive. A
    * second call has no further effect.
    *
-   * Leases and locks that the program has not released are lost. The servers end them after their time to live.
+   * Leases and locks are not released. The client stops renewing them, so they expire after their time to live.
    */
   async close(): Promise<void> {
     this.#ownLeases.close();

@@ -20,10 +20,10 @@ export type Outcome = "not-done" | "refused" | "done" | "unknown";
  * - `Closed`: the client was closed
  * - `Unreachable`: no server answered a stale read
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
- * - `NotText`: `update` found a value that is not UTF-8 text; `updateBytes` takes it
+ * - `NotText`: `update` found a value that is not UTF-8 text; use `updateBytes` instead
  * - `Locked`: another program still held the lock after `waitMs`
- * - `LockLost`: the lock of `whileHeld` is not held any more
- * - `LeaseLost`, `Released`: reasons of the signals `lease.lost` and `lock.signal`
+ * - `LockLost`: the lock passed as `whileHeld` is not held any more
+ * - `LeaseLost`, `Released`: only as the abort reason of the signals `lease.lost` and `lock.signal`
  * - `Damaged`: the checksum of a snapshot is wrong
  */
 export class KVError extends Error {

@@ -12,10 +12,7 @@ import { connectPatienceMs, lastMomentMs, noneAsked } from "./client-limits.ts";
 import { KVError } from "./kv-error.ts";
 import type { LeaderSearch, SearchFailure } from "./leader-search.ts";
 
-/**
- * A request that the leader has to answer. It may be sent many times, because it only reads or because a repetition
- * does no harm.
- */
+/** A request for the leader. It must be safe to execute more than once, because the client retries it. */
 export interface LeaderRequest<T> {
   /** The name of the call in error messages, for example "get". */
   readonly name: string;
@@ -25,13 +22,11 @@ export interface LeaderRequest<T> {
   read(payload: ByteReader, head: AnswerHead): T;
   /** The time limit of one attempt, in ms. */
   readonly attemptMs: number;
-  /**
-   * True when the request changes something. When a reply is lost and the call fails, its outcome is then `unknown`.
-   */
+  /** True if the request changes the cluster's state. If such a call fails after a lost reply, its outcome is `unknown`. */
   readonly isChange?: true;
   /**
-   * Lets the request reject an answer from the server `end`; `members()` does so when a follower has answered. Return
-   * undefined to accept the answer, or `{leader}` to retry, at that address if it is known.
+   * An optional check of each answer; `members()` uses it to skip answers from followers. Return undefined to accept the
+   * answer, or `{leader}` to retry, with the leader's address if known. `end` is the server that answered.
    */
   redirect?(answer: T, end: ClientEnd): { readonly leader: Address | undefined } | undefined;
 }
@@ -176,7 +171,7 @@ export class LeaderCall<T> implements PendingCall {
     const isTooShort = reply.isLate && this.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#retry(reply);
-    // Report `refused` only if no earlier attempt can have made the change. Otherwise the outcome is `unknown`.
+    // The outcome `refused` promises that nothing was changed. If any attempt may have taken effect, report `unknown`.
     const isRefused = this.#openAttempts === 0;
     this.#receiver.failed(
       isRefused

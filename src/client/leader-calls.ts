@@ -17,7 +17,7 @@ export interface LeaderCallsOptions {
   readonly timeoutMs: number;
 }
 
-/** Sends requests to the leader that are safe to retry in any order, such as reads. Writes go through `WriteQueue`. */
+/** Sends reads and other safely repeatable requests to the leader, in no fixed order. Writes use `WriteQueue` instead. */
 export class LeaderCalls {
   readonly #options: LeaderCallsOptions;
   /** Calls that pause before their next attempt. */
@@ -44,8 +44,8 @@ export class LeaderCalls {
 
   /**
    * Sends a request until the leader answers it or `limitMs` has passed. Resolves with the answer, and with the
-   * connection (ClientEnd) to the server that gave the answer. Rejects with a KVError. Do not use this method to read a
-   * key: the promise would also reject when the key does not exist.
+   * connection (ClientEnd) to the server that gave the answer. Rejects with a KVError. A missing key also counts as an
+   * error here, so use `start` to read a key.
    */
   call<T>(
     request: LeaderRequest<T>,

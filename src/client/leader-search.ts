@@ -3,19 +3,19 @@ import type { ClientEnd } from "../rpc/client-end.ts";
 import type { Failure } from "./call-reply.ts";
 
 /**
- * While the client finds no leader, it pauses between its attempts. These are the first and the longest pause, in ms.
- * Even the longest one is short, because a new leader may be elected at any moment.
+ * The initial and maximum backoff between attempts to find the leader, in ms. The maximum is short so that the client
+ * notices a newly elected leader quickly.
  */
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * With more known servers than this, the backoff between attempts shrinks in proportion (6 servers: half as long), so
- * that trying all of them does not take longer.
+ * If the client knows more servers than this, it shortens its backoff in proportion (6 servers: half as long). One pass
+ * over all servers therefore takes about the same time, however many there are.
  */
 const fewEnds = 3;
 /**
- * How many passes over the members the client makes while they answer but have no leader. That usually outlasts an
- * election. Afterwards it also tries its other known addresses, in case its list of members is outdated.
+ * While the members answer but none leads, the client asks each of them this many times, which usually outlasts an
+ * election. After that it also tries known servers that are not on its member list, in case the list is outdated.
  */
 const memberRoundsMax = 4;
 
@@ -36,19 +36,18 @@ export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "
  * Chooses the server for the next attempt, and the pause before it. The search asks the last known leader first. After
  * a failure, it asks the server that the reply names as the leader, or the next server in its list.
  *
- * The list begins with the members of the cluster, as soon as a server has sent their addresses. Behind them are the
- * other servers that the client was made with. In a round, the search asks each member once. It asks the other servers
- * only when no member answers in a whole round, or when members answer for several rounds and none of them leads.
+ * The list has the cluster's members first, as reported by the servers, followed by configured servers that are not
+ * members. Non-members are tried only if no member answers, or if several passes over the members find no leader.
  *
  * When the client cannot reach the leader, it sends its requests to a member that can reach the leader. That member
  * passes them on. This is called a detour.
  */
 export class LeaderSearch {
-  /** The servers that the client was made with. The search never closes their connections. */
+  /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
   readonly #configured: readonly ClientEnd[];
   readonly #dial: (address: Address) => ClientEnd;
   readonly #attemptMs: number;
-  /** All known servers, in the order of the search: first the members, then the others. */
+  /** All known servers, in the order in which they are tried: cluster members first, then non-members. */
   #ends: ClientEnd[];
   /**
    * How many servers at the beginning of `#ends` are members. Until a server has sent the list of members, all servers
@@ -61,10 +60,7 @@ export class LeaderSearch {
   #hasHeardMember = false;
   /** The last list of member addresses received from each server. An unchanged list is not processed again. */
   readonly #toldMembers = new WeakMap<ClientEnd, string>();
-  /**
-   * The server that redirected the client to `current`. If `current` is unreachable, the client asks this server to forward
-   * its requests.
-   */
+  /** The server that named `current` as the leader. It is asked to forward requests if the client cannot reach `current`. */
   #leaderNamedBy: ClientEnd | undefined;
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
@@ -76,7 +72,7 @@ export class LeaderSearch {
   #wasLate = false;
   /** How many attempts in a row have failed. */
   #failures = 0;
-  /** A call that has failed is not repeated before this time of the monotonic clock. All calls share this pause. */
+  /** When the backoff ends, on the monotonic clock. All failed calls wait until this time before they retry. */
   #notBeforeMs = 0;
 
   /**
@@ -94,7 +90,7 @@ export class LeaderSearch {
     for (const end of ends) this.#watch(end);
   }
 
-  /** All known servers: first those that the client was made with, in their order, then the others. */
+  /** All known servers: the configured ones in their original order, followed by those discovered later. */
   get ends(): readonly ClientEnd[] {
     return [...this.#configured, ...this.#ends.filter((end) => !this.#configured.includes(end))];
   }
@@ -114,8 +110,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Learns the addresses of the members, and puts these servers at the beginning of the list of servers. Closes the
-   * connections to all other servers, except the current server and those that the client was made with.
+   * Sets the cluster's member addresses, which the search tries first. Forgets non-members and closes their connections,
+   * except for `current` and the configured servers.
    */
   learn(addresses: readonly Address[]): void {
     const names = [...new Set(addresses.map(formatAddress))].join(" ");
@@ -132,12 +128,14 @@ export class LeaderSearch {
     for (const end of others) if (!kept.includes(end)) void end.close();
   }
 
-  /** Call when any server has answered. Adopts the list of members that `end` has sent, if that list has changed. */
+  /** Call after any reply on the connection `end`. If its server has announced a new member list, the search adopts it. */
   heard(end: ClientEnd): void {
     this.#learnFrom(end);
   }
 
-  /** Call when `end` has answered a request meant for the leader. If it is the current server, resets the backoff. */
+  /**
+   * Call when a request for the leader has succeeded at the server `end`. Resets the backoff if `end` is still `current`.
+   */
   found(end: ClientEnd): void {
     this.#learnFrom(end);
     if (end !== this.current) return;
@@ -151,11 +149,11 @@ export class LeaderSearch {
    * Notes that an attempt at `end` has failed, and chooses the server for the next attempt. Returns how long to wait
    * before the next attempt, in ms. `timeoutMs` was the time limit of the failed attempt.
    *
-   * An attempt near the deadline of its call has little time. When such an attempt gets no reply, the search stays at
-   * the same server. Otherwise calls with short time limits would make the client leave a leader that is only far away.
+   * An attempt that timed out with less than half the usual timeout does not change the server: a healthy but distant
+   * leader may simply need longer.
    *
-   * When an attempt fails because there is no connection yet, the search goes on to a server that is connected.
-   * Meanwhile the client continues to connect to the first server.
+   * If `end` is still connecting, the search prefers a server that is already connected. `end` keeps connecting in the
+   * background.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
     const { leader, isLate, isDialling = false, code } = failure;
@@ -177,12 +175,12 @@ export class LeaderSearch {
         this.#at = this.#next();
         if (isDialling) this.#passUnconnected();
       }
-      // A reply or a refused connection after a timeout suggests that the network is back. Reset the backoff.
+      // The previous attempt timed out, but this one did not, so the network may have recovered. Reset the backoff.
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
-      // First ask each member once without pauses, to find the leader quickly. After that, pause after each failure. An
-      // attempt without a reply needs no pause, because it took long enough.
+      // Back off only once every member has been tried, to find the leader quickly. Skip the backoff after a timeout,
+      // which was a wait already.
       const rounds = this.#failures - this.#memberCount;
       if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
@@ -215,8 +213,8 @@ export class LeaderSearch {
    * Returns the position of the next server in `#ends`. While members answer, the search asks only members, because one
    * of them is the leader or will soon be elected.
    *
-   * If no leader is found after some rounds, the search also asks the other servers, because the list of members may be
-   * old. For example, a removed node that does not know of its removal still sends the old list.
+   * If no leader is found after some rounds, the search also asks non-members, because the member list may be outdated.
+   * For example, a removed node that does not know of its removal still sends the old list.
    */
   #next(): number {
     const next = this.#at + 1;
@@ -243,8 +241,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether the search should next ask `leader`, the server that `end` has named as the leader. Returns false when
-   * `end` named no leader, or when servers have named themselves too often (`selfNamedMax`).
+   * Whether to follow a redirect from the server `end` to `leader`. False if no leader was named, or after `selfNamedMax`
+   * redirects in a row that pointed back to their sender.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined) return false;

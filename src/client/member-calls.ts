@@ -13,8 +13,8 @@ import type { LeaderCalls } from "./leader-calls.ts";
 import { isToldByLeader, type MemberList, memberListOf } from "./member-list.ts";
 
 /**
- * A member: its node id, or its node id and the address where the caller expects it. If the member has another address,
- * the leader refuses the change.
+ * Identifies a member by its node id. An `address` adds a safety check: the leader refuses the membership change if the
+ * member's address differs.
  */
 export type MemberReference = string | { readonly nodeId: string; readonly address: string };
 

@@ -18,12 +18,13 @@ export interface MemberList {
 export interface RemovedNode {
   readonly nodeId: string;
   readonly address: string;
-  /** The name of the server in its configuration. Undefined when it has none. */
+  /** The server's configured name, if it has one. */
   readonly name?: string | undefined;
 }
 
 /**
- * One member. The fields that only the leader knows are undefined when another node has sent the list.
+ * One member of the cluster. Its replication progress is undefined unless the list comes from the leader. `role` is one
+ * of:
  *
  * - `voter`: votes, and counts for the quorum
  * - `incoming`: becomes a voter when the present change of members is complete
@@ -34,9 +35,9 @@ export interface MemberStatus {
   readonly nodeId: string;
   /** The address for clients (`host:port`). */
   readonly address: string;
-  /** The address for the other members (`host:port`). Undefined when it is the same as `address`. */
+  /** The address (`host:port`) at which this member's peers connect to it. Undefined if it equals `address`. */
   readonly peerAddress?: string | undefined;
-  /** The name of the server in its configuration. Undefined when it has none. */
+  /** The server's configured name, if it has one. */
   readonly name?: string | undefined;
   readonly role: "voter" | "incoming" | "outgoing" | "learner";
   /** The leader knows that the member has all log entries up to this index. */
@@ -85,8 +86,7 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // Only the leader sends `match`. It leaves out `active` when it is false. In a list from another node, a missing
-  // `active` means unknown.
+  // A missing `active` means false if the list comes from the leader, and unknown otherwise. Only the leader sends `match`.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

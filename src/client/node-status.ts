@@ -1,6 +1,6 @@
 import { printable } from "../rpc/printable.ts";
 
-/** One member, as its leader knows it. */
+/** The replication state of one follower or learner, as the leader reports it. */
 export interface FollowerStatus {
   readonly nodeId?: string;
   readonly address?: string;
@@ -27,9 +27,9 @@ export interface NodeStatus {
   readonly reachable: boolean;
   /** Why the node is not reachable. */
   readonly error?: string;
-  /** The name of the node in its configuration. Undefined when it has none. */
+  /** The node's configured name, if it has one. */
   readonly name?: string;
-  /** The address for the other members (`host:port`). Undefined when it is the same as for clients. */
+  /** The address (`host:port`) at which this node's peers connect to it. Undefined if they use the same one as clients. */
   readonly peerAddress?: string;
   readonly nodeId?: string;
   readonly clusterId?: string;
@@ -45,7 +45,7 @@ export interface NodeStatus {
   /** `leader`, `follower`, `candidate` or `pre-candidate`; `waiting` before the cluster is formed. */
   readonly role?: string;
   readonly term?: number;
-  /** `commit`, `applied`, `firstIndex` and `lastIndex` are indexes of the log. */
+  /** Raft log indexes: the last committed entry, the last applied entry, and the first and last entry in the node's log. */
   readonly commit?: number;
   readonly applied?: number;
   readonly firstIndex?: number;

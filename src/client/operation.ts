@@ -8,11 +8,11 @@ export interface ResultContext {
   readonly source: Bytes;
   /** The revision of the database after the transaction. */
   readonly revision: number;
-  /** The wall time of the cluster, if the answer has it. */
+  /** The cluster's wall-clock time in ms since 1970, if the reply includes it. Used to compute `remainingMs`. */
   readonly wallMs: number | undefined;
 }
 
-/** A step of a transaction. The functions in `operations` make it. `Result` is the type of its result. */
+/** One read or write in a transaction. Create it with `operations`, for example `operations.get("a")`. */
 export class Operation<Result> {
   /** The operation in the form that is sent to the servers. */
   readonly asked: WireOperation;

@@ -13,11 +13,11 @@ import { ReadyTransaction } from "./transaction-builder.ts";
 
 export interface FoundRange {
   readonly records: readonly ScannedRecord[];
-  /** Whether the range has more keys than the limit of the operation. */
+  /** True if `limit` cut the result short, so that the range has more keys than `records`. */
   readonly hasMore: boolean;
 }
 
-/** With this option, the result of an operation is the record, or the records, that it has replaced or deleted. */
+/** An option that makes a put or delete return the records that it overwrote or deleted. */
 export interface Previous {
   readonly returnsPrevious: true;
 }
@@ -51,18 +51,19 @@ export const operations = {
 
   /**
    * Writes the present value of a key again, so that the key gets a new revision. When the key does not exist, the whole
-   * transaction fails with the code `ErrNoKey`. As with `put`, the key gets the given time to live and lease, or none.
+   * transaction fails with the code `ErrNoKey`. The key's time to live and lease are replaced by those in `lifetime`, and
+   * cleared if omitted.
    */
   touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
     return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
   },
 
-  /** Gives a key a new time to live, in ms. Its value and its lease stay. Fails as `touch` does. */
+  /** Sets a key's time to live in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
   expire(key: GivenBytes, ttlMs: number): Operation<undefined> {
     return operations.touch(key, { lease: "keep", ttlMs: checkTtl(ttlMs) });
   },
 
-  /** Removes the time to live of a key. Its value and its lease stay. Fails as `touch` does. */
+  /** Removes a key's time to live, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
   persist(key: GivenBytes): Operation<undefined> {
     return operations.touch(key, { lease: "keep" });
   },
@@ -124,10 +125,7 @@ function deleteKey(
     : new Operation(asked, ({ status }) => status === "OK");
 }
 
-/**
- * Deletes the keys of a range. The result is their number. With `returnsPrevious`, the result is the list of their
- * records.
- */
+/** Deletes the keys of a range. The result is the number of deleted keys, or with `returnsPrevious`, their records. */
 function deleteRange(range: GivenRange): Operation<number>;
 function deleteRange(range: GivenRange, options: Previous): Operation<readonly ScannedRecord[]>;
 function deleteRange(

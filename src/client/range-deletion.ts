@@ -12,8 +12,8 @@ import { type RangeReads, rangeRead } from "./range-reads.ts";
 const name = "delete the range";
 
 /**
- * Deletes the keys of a range, and returns their number. When the servers cannot delete the range in one transaction,
- * the client deletes it in slices. The time limit in `options` holds for each slice.
+ * Deletes the keys of a range, and returns how many were deleted. When the servers cannot delete the range in one
+ * transaction, the client deletes it in slices. The time limit in `options` holds for each slice.
  */
 export async function deleteRange(
   send: SendChange,
@@ -66,8 +66,8 @@ async function keyAt(
 }
 
 /**
- * Reads the number of deleted keys from the result of a transaction. Two bytes come before it: `isTrue`, and the status
- * of the operation.
+ * Decodes the number of deleted keys from a transaction's result. Skips the first two bytes: whether the comparisons were
+ * true, and the status of the deletion.
  */
 function readCount(payload: ByteReader): number {
   payload.pass(2);

@@ -22,8 +22,8 @@ import {
 
 export interface ReadOptions extends CallOptions {
   /**
-   * Reads the state right after the change with this revision. The servers keep old revisions only for some time: the
-   * code `ErrCompacted` says that this one is gone. Default: the present state.
+   * Reads the database as it was at this revision. The call rejects with `ErrCompacted` if the servers no longer keep
+   * that revision. Default: the current revision.
    */
   readonly revision?: number;
 }
@@ -68,7 +68,7 @@ export class RangeReads {
   /** Fetches one page of results. `page` is the encoded request. The timeout in `options` applies to this page alone. */
   #page<Row>({ name, decode }: PagedRead<Row>, page: Bytes, options: CallOptions): Promise<RowPage<Row>> {
     return abortable(options.signal, name, (resolve, reject) => {
-      // The cast is safe: only a read of a single missing key resolves with undefined.
+      // The cast is safe: a page is never undefined. `ReadWindow` passes undefined only when a `get` finds no key.
       const found = resolve as (page: RowPage<Row> | undefined) => void;
       const timeoutMs = timeoutOf(options, this.#timeoutMs);
       const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
@@ -87,7 +87,7 @@ export class RangeReads {
     return this.pagesOf({ name, decode }, asked, options);
   }
 
-  /** Does the same as `pages`, for rows of any kind. */
+  /** Yields all pages of a read, decoded by `read.decode`. Unlike `pages`, it also works for rows that are not keys. */
   async *pagesOf<Row>(
     read: PagedRead<Row>,
     asked: RangeRead,
@@ -142,7 +142,7 @@ export class RangeReads {
     let revision = checkRevision(options.revision);
     for (const some of inRequests(keys))
       for await (const page of this.pages("get", rangeRead("records", some, revision), options)) {
-        // Send all further requests for the first page's revision, so that the results are consistent.
+        // Read all remaining keys at the same revision as the first page, so that the results are consistent.
         revision = page.revision;
         for (const record of page.rows) found.set(nameOfKey(record.key), record);
       }
@@ -150,7 +150,10 @@ export class RangeReads {
   }
 }
 
-/** The error texts with which old servers refuse a read: version 0.2 for several keys, and version 0.3 for leases. */
+/**
+ * Error texts that identify an outdated server. Version 0.2 sends the first for any range read; version 0.3 sends the
+ * second when asked to list leases.
+ */
 const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
 
 function isFromOldServer(error: unknown): boolean {

@@ -35,14 +35,14 @@ export interface ReadThenWriteOptions {
 
 type Written = TransactionResult & { readonly revision: number };
 
-/** Returns the operations for the present record of a key, or undefined to change nothing. */
+/** Given a key's current record, returns the operations to run, or undefined to write nothing. */
 type OperationsFor = (
   record: KeyRecord | undefined,
 ) => readonly Operation[] | undefined | Promise<readonly Operation[] | undefined>;
 
 /**
- * Writes that depend on the present value of a key. The client reads the key, and then changes it in a transaction. The
- * transaction does nothing if the key has changed since the read. Then the client tries again.
+ * Implements `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still unchanged,
+ * and retries after a conflict.
  */
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
@@ -145,8 +145,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // An `else` branch could return the new value after a conflict, but is left out on purpose. The servers keep only small
-    // results for retries, so after a lost reply the client could not tell whether the write happened.
+    // Do not add an `else` branch that reads the conflicting value. That could make the result too large for the servers
+    // to keep for a retry, and after a lost reply the client could not tell whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -176,7 +176,10 @@ export class ReadThenWrite {
   }
 }
 
-/** Decodes a value as UTF-8. Throws `NotText` for invalid bytes, because `update` would write them back as U+FFFD. */
+/**
+ * Decodes a value as UTF-8. Throws `NotText` for invalid bytes, because replacing them with U+FFFD would corrupt the
+ * value when `update` writes it back.
+ */
 export function exactText(value: Bytes): string {
   const text = fromUtf8Strict(value);
   if (text !== undefined) return text;
@@ -184,7 +187,7 @@ export function exactText(value: Bytes): string {
   throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
 }
 
-/** The step of the backoff jitter. Its multiples modulo 1 spread evenly between 0 and 1: 0.62, 0.24, 0.85, 0.47. */
+/** Added to the jitter factor, modulo 1, before each backoff. This spreads the factors evenly: 0.62, 0.24, 0.85, 0.47. */
 const goldenRatio = 0.618034;
 
 /** Hashes a string to a number from 0 to 1. */

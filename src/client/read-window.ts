@@ -130,8 +130,8 @@ class PageRead<T> extends Read<T> {
 }
 
 /**
- * The reads of one client. At most `readsInFlightMax` reads are in flight. The others wait in the order of the calls.
- * So a program may ask for any number of keys at once: a read that waits costs only a few hundred bytes.
+ * Limits one client to `readsInFlightMax` reads in flight, and queues the rest in call order. The queue has no limit,
+ * because a queued read takes only a few hundred bytes.
  */
 export class ReadWindow {
   readonly #clock: Clock;
@@ -149,13 +149,13 @@ export class ReadWindow {
 
   /**
    * Reads a key. Calls `resolve` with what `decode` returns, or with undefined when the key does not exist. Calls
-   * `reject` with a KVError when the read fails. Returns the read, for `abort`.
+   * `reject` with a KVError when the read fails. Returns a handle to pass to `abort`.
    */
   read<T>(request: KeyReadRequest<T>): AbortableRead {
     return this.#add(new KeyRead(request, this.#clock.monotonicMs(), this), request.timeoutMs);
   }
 
-  /** Like `read`, but fetches one page of a read of many keys. */
+  /** Like `read`, but fetches one page of results, for example for a scan. */
   readPage<T>(request: PageReadRequest<T>): AbortableRead {
     return this.#add(new PageRead(request, this.#clock.monotonicMs(), this), request.timeoutMs);
   }
@@ -166,7 +166,7 @@ export class ReadWindow {
     else if (read.isListed) this.#giveUp(read as Read<unknown>, "Aborted", "the call was aborted");
   }
 
-  /** Rejects the reads that wait. The reads in flight end when their connections are closed. */
+  /** Rejects the queued reads. Reads in flight fail when their connections are closed. */
   close(): void {
     this.#deadline.stop();
     for (const read of this.#waiting) this.#giveUp(read, "Closed", "the client was closed");

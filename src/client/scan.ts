@@ -3,9 +3,9 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import type { RowPage } from "./scanned-record.ts";
 
 /**
- * The answer to a read of many keys, or of many versions of a key. A program reads it with `for await`. The client
- * requests the next page while the program uses the present one, so at most two pages are in memory. Leaving the loop
- * early cancels the scan.
+ * The result of `client.scan()` or `client.versions()`. A program reads it with `for await`. The client requests the next
+ * page while the program uses the present one, so at most two pages are in memory. Leaving the loop early cancels the
+ * scan.
  *
  * All rows come from one revision, even when the leader changes meanwhile. A second loop reads the same revision again.
  */
@@ -22,7 +22,7 @@ export class Scan<Row> implements AsyncIterable<Row> {
     this.#revision = asked.revision === 0 ? undefined : asked.revision;
   }
 
-  /** The revision that is read. Unless the program has chosen it, it is undefined until the first page has arrived. */
+  /** The revision that the scan reads. Without the option `revision`, it is undefined until the first page arrives. */
   get revision(): number | undefined {
     return this.#revision;
   }
@@ -91,7 +91,7 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     return { done: false, value: this.#rows[this.#at++]! };
   }
 
-  /** Replaces the rows by those of the next page, and requests the page after it. */
+  /** Loads the next page into `#rows`, and starts to prefetch the page after it. */
   async #turn(request: Bytes): Promise<void> {
     try {
       this.#isAwaited = true;
@@ -122,7 +122,7 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     }
   }
 
-  /** Handles the abort signal. Drops the buffered rows, so that the program does not iterate over them first. */
+  /** Handles the abort signal: cancels the pending request, and drops the unread rows of the current page. */
   #aborted(): void {
     this.#isAborted = true;
     this.#stop.abort();

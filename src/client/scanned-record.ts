@@ -5,7 +5,7 @@ import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
 import { withRemainingTime } from "./remaining-time.ts";
 
-/** A key with its value. Keeping a record does not keep the rest of its page of results in memory. */
+/** A key with its value and metadata. Safe to keep: it does not hold a much larger receive buffer in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */
@@ -20,7 +20,7 @@ export class ScannedRecord {
   declare readonly lease?: string;
   /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
   declare readonly expires?: number;
-  /** The time until `expires` when the server answered, in ms. Absent without a time to live, and in a watch. */
+  /** The key's remaining time to live when the server answered, in ms. Absent if it has none, and in watch events. */
   declare readonly remainingMs?: number;
 
   constructor(
@@ -88,7 +88,7 @@ export class KeyVersion {
   }
 }
 
-/** A part of the answer to a read of many keys. `Row` is a ScannedRecord or a KeyVersion. */
+/** One page of results from `scan`, `count`, `versions` or a similar read. */
 export interface RowPage<Row> {
   /** The revision of the state that was read. */
   readonly revision: number;
@@ -99,7 +99,7 @@ export interface RowPage<Row> {
   readonly next: Bytes | undefined;
 }
 
-/** Reads the rows of a page. It copies each key and value once, and creates no other objects than the records. */
+/** Decodes one page of records. `wallMs` is the cluster's time in the reply, from which `remainingMs` is computed. */
 export function readRecords(
   payload: ByteReader,
   reads: RangeRead["reads"],

@@ -18,20 +18,17 @@ import { replyOf } from "./call-reply.ts";
 import { snapshotTriesMin } from "./client-limits.ts";
 import { KVError } from "./kv-error.ts";
 
-/**
- * After a failure, the client waits this long before it asks the same server again, in ms. For example, the server may
- * still be starting.
- */
+/** The pause before a failed snapshot request is retried on the same server, in ms. */
 const pauseMs = 100;
 
 export interface SnapshotStreamOptions {
   readonly clock: Clock;
   /**
-   * A connection for this stream alone; the stream closes it. The pieces are large, and on a shared connection other
-   * requests would wait behind them.
+   * A connection for this stream alone; the stream closes it. On a shared connection, the snapshot's large chunks would
+   * delay all other requests.
    */
   readonly end: ClientEnd;
-  /** The time limit for opening the snapshot, and for each piece, in ms. */
+  /** The time limit for opening the snapshot, and for fetching each chunk, in ms. */
   readonly timeoutMs: number;
   /** The stream calls this once, when it has closed its connection. */
   readonly closed: (stream: SnapshotStream) => void;
@@ -108,8 +105,8 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   }
 
   /**
-   * Yields the chunks in order. Throws a KVError when the rest of the snapshot cannot be read. Then the program must
-   * not use the earlier chunks.
+   * Yields the chunks in order. Throws a KVError when the rest of the snapshot cannot be read. After such an error, the
+   * caller must discard the chunks that it has received.
    */
   async *[Symbol.asyncIterator](): AsyncGenerator<Bytes> {
     try {
@@ -132,8 +129,8 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   }
 
   /**
-   * Closes the connection, so that the node can release the snapshot. A loop over the stream calls this at its end,
-   * also after an error. A second call has no effect.
+   * Closes the connection, so that the node can release the snapshot. Called automatically when iteration finishes or
+   * fails. A second call has no effect.
    */
   close(): void {
     if (this.#isClosed) return;

@@ -14,7 +14,7 @@ export interface StaleOptions extends CallOptions {
   readonly maxAgeMs?: number;
 }
 
-/** An answer from the state of a single server. That state may lack the newest writes. */
+/** The result of `getStale`: a value from one server's local data, which may lack the newest writes. */
 export interface Stale<T> {
   /** Undefined when the key does not exist in the state of the server. */
   readonly value: T | undefined;
@@ -26,9 +26,9 @@ export interface Stale<T> {
 }
 
 /**
- * Asks one server after the other for a key, and returns the first answer from a state that is new enough. Needs no
- * leader and no majority. Throws a KVError. Its outcome is `not-done` when no server answered. Its outcome is `refused`
- * and its code is `ErrStale` when servers answered, but each state was too old or had an unknown age.
+ * Reads a key from each server in turn, and returns the first answer that is at most `maxAgeMs` out of date. Needs no
+ * leader or majority. Throws a KVError: `Unreachable` if no server answered, or `ErrStale` if every answer was too old or
+ * of unknown age.
  */
 export async function readStale<T>(
   ends: readonly ClientEnd[],

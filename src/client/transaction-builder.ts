@@ -13,7 +13,7 @@ import { Operation, type ResultContext } from "./operation.ts";
 
 type Operations = readonly Operation<unknown>[];
 
-/** The results of operations, in their order. */
+/** Maps a tuple of operations to the tuple of their result types. */
 export type ResultsOf<Given extends Operations> = {
   readonly [At in keyof Given]: Given[At] extends Operation<infer Result> ? Result : never;
 };
@@ -36,7 +36,7 @@ export interface ElseResult<Else extends Operations> {
   readonly results: ResultsOf<Else>;
 }
 
-/** The send function and the options of `client.transaction()`, which are passed along through `if`, `then` and `else`. */
+/** What each stage of the transaction builder passes to the next: how to send the transaction, and with which options. */
 interface Origin {
   readonly send: SendChange;
   readonly options: WriteOptions;
@@ -56,7 +56,7 @@ export class NewTransaction {
     this.#origin = { send, options };
   }
 
-  /** Adds conditions. They see the state before the transaction. */
+  /** Adds conditions. The servers evaluate them before they run any operation of the transaction. */
   if(...comparisons: readonly Comparison[]): ConditionalTransaction {
     for (const given of comparisons)
       if (!(given instanceof Comparison)) throw notA("a condition", given, 'compare.valueOf("a").is("1")');
@@ -121,8 +121,8 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
   }
 
   /**
-   * Runs the transaction. Unlike `await`, `run` queues it synchronously, so a `put` on the next line is applied after it.
-   * Rejects with a KVError as `put` does.
+   * Runs the transaction. It enters the write queue before `run` returns, so this client's later writes are applied after
+   * it. Rejects with a KVError as `put` does.
    */
   run(options: WriteOptions = {}): Promise<Result> {
     this.#result ??= this.#run(options);

@@ -10,7 +10,7 @@ import { type Change, methodOf } from "./change.ts";
 import { connectPatienceMs } from "./client-limits.ts";
 import type { KVError } from "./kv-error.ts";
 
-/** A write, from the call until its outcome is known. */
+/** A pending write in `WriteQueue`. The same object is used for all attempts to send it. */
 export interface Write extends Linked<Write> {
   /** The name of the call in error messages, for example "put". */
   readonly name: string;
@@ -18,7 +18,7 @@ export interface Write extends Linked<Write> {
   readonly deadlineMs: number;
   /** Decodes the result of the write from the answer of the servers. */
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
-  /** Takes the result that `read` has returned, or false when a delete has found no key. */
+  /** Resolves the caller's promise with the result of `read`, or with false if the key to delete did not exist. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: KVError) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
@@ -36,7 +36,7 @@ export interface Write extends Linked<Write> {
   isAbandoned: boolean;
 }
 
-/** The numbered writes of one client. The servers apply each number at most once. */
+/** A series of writes from one client. Each write has a sequence number, so that the servers can recognize a retry. */
 export interface Session {
   readonly name: string;
   /**
@@ -48,7 +48,7 @@ export interface Session {
   usedAtMs: number;
 }
 
-/** Encodes the attempts to send a write, and receives the replies. */
+/** The callbacks through which an `Attempt` has `WriteQueue` encode its request and handle its reply. */
 export interface Sender {
   readonly clock: Clock;
   encode(body: ByteWriter, attempt: Attempt): void;
@@ -66,7 +66,7 @@ export class Attempt implements PendingCall {
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
-  /** True once the request was encoded for sending, which increments the write's `openAttempts`. */
+  /** True once the request was encoded for sending. Only such an attempt is counted in `Write.openAttempts`. */
   wasEncoded = false;
   readonly #sender: Sender;
 
@@ -94,8 +94,8 @@ export class Attempt implements PendingCall {
   }
 
   /**
-   * True if the write has left the queue or moved to another session. The connection then drops this attempt if it is not
-   * sent yet. Otherwise a cancelled write could take effect, or a moved one could be applied twice.
+   * Tells the connection not to send this attempt any more, because the write has left the queue or moved to a new
+   * session. Sending it could apply a cancelled write, or apply the same write once in each session.
    */
   get isWithdrawn(): boolean {
     return !this.asked.isListed || this.asked.session !== this.session;

@@ -39,13 +39,13 @@ export interface WriteQueueOptions {
  * The writes of one client. Each write is applied at most once, however often it is sent, and the writes are applied in
  * the order of the calls.
  *
- * The queue sends its writes one after the other to the server that seems to lead, without waiting for the answers.
- * When an attempt fails and may be repeated, a new round begins: the queue sends all writes again, in the same order
- * and with the same numbers.
+ * The queue sends its writes one after the other to the server that seems to lead, without waiting for the answers. When
+ * an attempt fails and may be repeated, a new round begins: the queue sends all writes again, in the same order and with
+ * unchanged sequence numbers.
  *
- * Each write belongs to a session: a series of writes with the numbers 1, 2, 3 and so on. The servers apply the writes
- * of a session only in this order. When a write fails and is certainly in no log, its number stays unused. The servers
- * would then never apply the later writes of the session. So the queue moves these writes to a new session.
+ * Each write belongs to a session: a series of writes with the numbers 1, 2, 3 and so on. The servers apply the writes of
+ * a session only in this order. A write that fails without reaching the Raft log leaves a gap in the numbers, which would
+ * block all later writes. The queue therefore moves the later writes to a new session.
  */
 export class WriteQueue {
   readonly #options: WriteQueueOptions;
@@ -62,7 +62,7 @@ export class WriteQueue {
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
   #round = 1;
-  /** The lease clock reading from the leader's last `ErrSessionEnded` reply. It gives the next session its start time. */
+  /** The lease time that the leader sent with its last `ErrSessionEnded`. Used to compute the next session's start time. */
   #leaderTime: LeaseTimeReading | undefined;
   /**
    * The client's latest reading of the cluster's lease clock. A new session's start time is extrapolated from it, unless a
@@ -89,8 +89,8 @@ export class WriteQueue {
   }
 
   /**
-   * Adds a write to the queue. Calls `resolve` when the servers have applied the write, or `reject` with a KVError. Until
-   * then, nobody may modify the change. Returns the write, for `abort`.
+   * Adds a write to the queue. Calls `resolve` when the servers have applied the write, or `reject` with a KVError.
+   * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
    */
   write(asked: WriteRequest): Write | undefined {
     const { name, change, timeoutMs, read, resolve, reject } = asked;
@@ -167,8 +167,9 @@ export class WriteQueue {
   }
 
   /**
-   * Estimates the current time on the cluster's lease clock, as the start time of a new session. The sources, best first:
-   * the leader's last `ErrSessionEnded` reply, the handshake with the server `end`, the reading that was used last.
+   * Estimates the current time on the cluster's lease clock, as the start time of a new session. Uses the time in the
+   * leader's last `ErrSessionEnded` reply if there is one, else the time from the handshake with the server `end`, else
+   * the reading that an earlier session used.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -196,7 +197,7 @@ export class WriteQueue {
     return this.#session;
   }
 
-  /** Returns the sequence number up to which the client has all results of `session`. The servers may discard those. */
+  /** Returns the sequence number up to which the session's writes are finished, so the servers may discard their results. */
   #acknowledged(session: Session): number {
     const oldest = this.#queue.first;
     return oldest?.session === session ? oldest.sequence - 1 : 0;
@@ -247,8 +248,8 @@ export class WriteQueue {
   }
 
   /**
-   * Handles the reply `ErrSessionEnded`. If the write was certainly not applied, it moves to a new session. Otherwise it
-   * is rejected with the outcome `unknown`.
+   * Handles the reply `ErrSessionEnded`. A write that was certainly not applied is retried in a new session. A write that
+   * may have been applied is rejected with the outcome `unknown`.
    */
   #sessionEnded(write: Write, attempt: Attempt, failure: Failure): void {
     const { timeMs } = failure;
@@ -262,8 +263,8 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The leader refused to open the session, so its start time (`bornMs`) was wrong. Discard the clock reading that it
-    // came from. If the refusal has no new reading, reconnect to get one from the handshake.
+    // The leader refused the session's very first write, so our estimate of the lease clock (`bornMs`) was wrong. Discard
+    // the estimate. If the refusal does not include the right time, reconnect to get it from the handshake.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -290,8 +291,8 @@ export class WriteQueue {
   }
 
   /**
-   * Moves the writes of `session` with sequence numbers from `from` on to a new session, keeping their order. Drops those
-   * whose promise is already rejected. The caller guarantees that none of them was applied or can still be applied.
+   * Moves the writes of `session` with `sequence >= from` to a new session, in order, and drops any that were already
+   * rejected. The caller guarantees that the old session has not applied these writes and never will.
    */
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
@@ -344,8 +345,8 @@ export class WriteQueue {
   }
 
   /**
-   * Rejects a write. If the servers may have applied the write, it stays in the queue and is still sent, because the
-   * servers apply the client's later writes only after it.
+   * Rejects a write's promise. If the write may have reached the Raft log, it stays queued and is still retried: a gap in
+   * the sequence numbers would block the session's later writes.
    */
   #end(write: Write, code: string, why: string): void {
     giveUp(write, code, why);
@@ -390,7 +391,8 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
 function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  // An earlier attempt succeeded, but its results were too large to keep. This caller needs only the revision.
+  // The write was applied, but the servers did not keep its results for this retry. That is still a success for a caller
+  // that needs only the revision.
   else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
     resolve(reply.revision);
   else reject(failureOf(name, reply.status));

@@ -26,8 +26,8 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending call that writes need not wait for, such as a snapshot read. Only `ended` waits for it. Returns the
-   * same promise.
+   * Registers a pending call that `ended` must wait for, but that does not delay writes, such as a read from a snapshot.
+   * Returns `call`.
    */
   other<T>(call: Promise<T>): Promise<T> {
     this.#callsEnded = endOfBoth(this.#callsEnded, call);

@@ -38,7 +38,7 @@ export type { ClusterSnapshot };
 export interface ClusterLevelOptions<Key = string, Value = string>
   extends AbstractDatabaseOptions<Key, Value>,
     KVClientOptions {
-  /** The database consists of the keys of the cluster that begin with this prefix. Default: all keys. */
+  /** A prefix added to every key in the cluster. This database sees only the keys under the prefix. Default: none. */
   readonly prefix?: GivenBytes;
 }
 
@@ -72,10 +72,10 @@ const manifest = {
 /**
  * A Level database whose data is in a kvraft cluster. Any number of programs may use the same data at the same time.
  *
- * - A write resolves when a majority of the servers has synced it. It is applied once, also when the leader changes.
+ * - A write resolves when a majority of the servers has synced it. It is applied once, even if the leader changes.
  * - A batch is one transaction, with at most 10,000 operations and 16 MiB.
  * - A read sees every write that was acknowledged before it, and no write issued later on this instance.
- * - The servers keep the state of an open snapshot or iterator for 10 minutes. Later a read may fail with `ErrCompacted`.
+ * - A snapshot or iterator stays readable for 10 minutes. After that, reading it may fail with `ErrCompacted`.
  * - Other failures are a KVError with the code `LEVEL_CONNECTION_LOST` or `LEVEL_REMOTE_ERROR`, and with an `outcome`.
  */
 export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLevel<
@@ -95,8 +95,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   #client!: KVClient;
 
   /**
-   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a client. Several databases may share a client, and none of
-   * them closes it. Throws TypeError when `cluster` or the prefix is not valid.
+   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a client. A client that is passed in may be shared, and
+   * the caller must close it. Throws TypeError when `cluster` or the prefix is not valid.
    */
   constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
     // Validate before `super()`: it schedules `_open`, which would run even if this constructor threw afterwards.
@@ -198,7 +198,10 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     return result.catch(throwForLevel);
   }
 
-  /** Calls `send` after all earlier reads have settled. The user may reuse buffers meanwhile, so `send` must use copies. */
+  /**
+   * Runs the write `send` once all earlier reads have settled. Copy keys and values before calling this method, because
+   * the user may modify their buffers during the wait.
+   */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);
   }
@@ -224,7 +227,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
     return { cursor, held };
   }
 
-  /** Deletes the keys that a cursor finds, in one batch after the other. */
+  /** Deletes all keys that `cursor` yields, in batches of up to `keysPerSliceMax`, and releases the cursor. */
   async #deleteEach({ cursor, held }: OpenCursor): Promise<void> {
     let count = 0;
     try {

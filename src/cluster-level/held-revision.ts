@@ -7,9 +7,7 @@ import type { Clock, Timer } from "../env/clock.ts";
  * minute after each read of it, but only for half a minute after a change of leader.
  */
 const renewalMs = 10_000;
-/**
- * The longest time, in ms, that a revision is protected from compaction, in case an iterator or snapshot is never closed.
- */
+/** Stop protecting a revision from compaction after this many ms, in case its iterator or snapshot is never closed. */
 const heldMsMax = 600_000;
 
 /**
@@ -48,7 +46,7 @@ export class HeldRevision {
     try {
       await this.#client.count({ ...noKeys, revision: await this.revision, timeoutMs: renewalMs });
     } catch (error) {
-      // Stop renewing after a permanent error. It is not reported here, because the user's next read will fail, too.
+      // Stop the periodic reads after a permanent error. No need to report the error: the user's next read gets it, too.
       if (error instanceof KVError && ["Closed", "ErrCompacted"].includes(error.code)) this.release();
     }
   }

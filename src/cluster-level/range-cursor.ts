@@ -37,7 +37,7 @@ export class RangeCursor {
     this.#rowsLeft = options.limit;
   }
 
-  /** Returns the next rows, at most `count`. An empty result means that none are left. A failed call does not advance. */
+  /** Returns up to `count` further rows, or none at the end of the range. After an error, the position is unchanged. */
   async take(count: number): Promise<ScannedRecord[]> {
     const rest = this.#rest;
     if (rest === undefined || this.#rowsLeft === 0) return [];
@@ -81,7 +81,7 @@ export class RangeCursor {
     this.#scan = undefined;
   }
 
-  /** Returns the part of the range that follows `bound` in the direction of the cursor. */
+  /** Returns the range left to scan: the keys at or above `bound`, or for a reverse cursor, the keys below `bound`. */
   #from(bound: Bytes): ClusterRange {
     const { range, reverse } = this.#options;
     return reverse ? { ...range, end: bound } : { ...range, start: bound };

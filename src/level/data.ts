@@ -16,7 +16,7 @@ export function keyBytesOf(key: Data): Bytes {
   );
 }
 
-/** Returns a copy that the caller owns. The source may be a cached block, which a caller must not be able to change. */
+/** Copies a byte range into a new Buffer. Returning a view would let the user modify a block in the store's cache. */
 export function bufferOf(source: Bytes, start: number, end: number): Buffer {
   const copy = Buffer.allocUnsafe(end - start);
   copyRange(source, start, end, copy, 0);

@@ -15,19 +15,22 @@ interface Group {
   readonly batch: WriteBatch;
   readonly outcome: PromiseWithResolvers<void>;
   needsSync: boolean;
-  /** Whether the batch is in the log. Then the group takes no more writes. */
+  /** True once `batch` has been appended to the write-ahead log. No more writes may join the group after that. */
   isLogged: boolean;
 }
 
 /**
  * Commits writes in call order. Writes that arrive during a sync form a group that shares the next sync. A write with
- * `sync` becomes visible only after its sync, so a power cut cannot undo it after it was read.
+ * `sync` becomes visible only after its sync, so readers never see it while a power cut could still undo it.
  */
 export class GroupCommit {
   readonly #logged: LoggedStore;
   readonly #clock: Clock;
   readonly #turns: Turns;
-  /** The pending groups of writes, oldest first. There is no maximum: callers limit it by awaiting their writes. */
+  /**
+   * The pending groups of writes, oldest first. The queue is unbounded: it stays short only if callers await their
+   * writes.
+   */
   readonly #groups: Group[] = [];
   /** The cleared batch of a finished group, kept so that the next group can reuse its buffer. */
   #spare: WriteBatch | undefined;
@@ -38,7 +41,7 @@ export class GroupCommit {
     this.#turns = new Turns(clock);
   }
 
-  /** Blocks until all earlier writes and this one are done. */
+  /** Commits all pending asynchronous writes and then `batch`, blocking the thread until they are applied. */
   write(batch: WriteBatch, needsSync: boolean): void {
     this.finish();
     this.#logged.waitForRoom();
@@ -106,7 +109,10 @@ export class GroupCommit {
     });
   }
 
-  /** Runs `step` for the oldest group, and rejects the group if it throws. Does nothing if `group` is already settled. */
+  /**
+   * Runs one step of committing `group`, and rejects the group's promise if `step` throws. Skips a group that has
+   * settled.
+   */
   #attempt(group: Group, step: () => void): void {
     if (this.#groups[0] !== group) return;
     try {

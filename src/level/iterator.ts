@@ -14,7 +14,7 @@ import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 export class LevelDBIterator {
   readonly #inner: MergingIterator;
   readonly #store: { readonly sequence: number };
-  /** The cached current row. It is stale once the iterator moves, or the store's sequence number passes `#rowSequence`. */
+  /** A cache of the current row. A move of the iterator invalidates it, and so does any write to the store. */
   #knownRow: ShownRow | undefined;
   #rowSequence = 0;
 
@@ -78,7 +78,7 @@ export class LevelDBIterator {
     return textOf(row.bytes, row.valueStart, row.valueEnd);
   }
 
-  /** Returns a number below 0 if the key comes before `other`, 0 if both are equal, and otherwise a number above 0. */
+  /** Compares the current key with `other`: negative if the current key sorts first, 0 if equal, otherwise positive. */
   compareKey(other: Data): number {
     return this.#row().compareKey(keyBytesOf(other));
   }

@@ -80,8 +80,8 @@ export interface KvraftLevel<Key = string, Value = string> {
 }
 
 /**
- * A replacement for classic-level that works without a native addon. `LevelDB` describes the guarantees. abstract-level
- * calls the methods whose names begin with an underscore, with encoded keys and values.
+ * A replacement for classic-level that needs no native addon. It wraps the class `LevelDB`, and has the same guarantees.
+ * The methods that begin with an underscore are called by abstract-level, with keys and values already encoded.
  */
 // biome-ignore lint/suspicious/noUnsafeDeclarationMerging: the interface names only inherited methods
 export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Data | Buffer, Key, Value> {

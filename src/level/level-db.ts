@@ -24,7 +24,7 @@ export { KvraftError, WriteBatch };
 
 export interface WriteOptions {
   /**
-   * Whether the write, and all writes before it, must be on the disk before the call ends. Then they survive a power cut.
+   * If true, this write and all earlier ones are synced to disk before the call completes, so they survive a power cut.
    * Even without `sync`, a write survives a crash of the process. Default: false.
    */
   readonly sync?: boolean | undefined;
@@ -35,11 +35,11 @@ export interface ReadOptions {
   readonly snapshot?: Snapshot | null | undefined;
   /** Whether the blocks that are read go into the cache. Default: true for a get, false for an iterator. */
   readonly fillCache?: boolean | undefined;
-  /** Has no effect, because every read checks its checksums. */
+  /** Accepted for compatibility with LevelDB, and ignored: checksums are always verified. */
   readonly verifyChecksums?: boolean | undefined;
 }
 
-/** A state of the database that never changes. `using` releases it, as `releaseSnapshot` does. */
+/** A read-only view of the database at one moment. Release it with `releaseSnapshot` or a `using` declaration. */
 export interface Snapshot {
   [Symbol.dispose](): void;
 }
@@ -50,7 +50,10 @@ export interface Range {
   readonly limit: Data;
 }
 
-/** The largest batch, in bytes. Even when added to a full memtable, a batch must not overflow the memtable's offsets. */
+/**
+ * The maximum size of a batch, in bytes. A batch goes into one memtable whole, even a nearly full one, so a huge batch
+ * could exceed what the memtable can address.
+ */
 const batchBytesMax = 128 * 1024 * 1024;
 
 /**
@@ -67,7 +70,7 @@ export class LevelDB {
   #isClosed = false;
 
   /**
-   * Opens and locks the database in a folder, and recovers the writes of its log. Throws NOT_FOUND or EXISTS (see
+   * Opens and locks the database in a folder, and replays its write-ahead log. Throws NOT_FOUND or EXISTS (see
    * `createIfMissing` and `errorIfExists`), LOCKED if the database is already open, CORRUPTION if it is damaged, and
    * FORMAT for a folder of Google's LevelDB.
    */
@@ -79,7 +82,7 @@ export class LevelDB {
     }
   }
 
-  /** Removes the files of a database, and keeps the folder and other files. Throws LOCKED if the database is open. */
+  /** Deletes a database's files. The folder and any unrelated files in it remain. Throws LOCKED if the database is open. */
   static destroy(folder: string, options: Options = {}): void {
     const env = envOf(options);
     const path = ownFolder(env, folder, "destroy");
@@ -87,9 +90,9 @@ export class LevelDB {
   }
 
   /**
-   * Makes a damaged database usable again with everything that can be read, and reports what was lost. It keeps the files
-   * that it replaces, and leaves an undamaged database unchanged. If a crash interrupts the repair, call it again.
-   * `options` apply to new files.
+   * Rebuilds a damaged database from the data that is still readable, and reports what was lost. The originals of
+   * replaced files are kept. An undamaged database is left unchanged. If a crash interrupts the repair, call `repair`
+   * again. `options` apply to the files that the repair writes.
    *
    * Throws NOT_FOUND if there is no database, LOCKED if it is open, IDENTITY if it belongs to a server, FORMAT if it
    * belongs to another program or a newer version, and NO_SPACE or IO_ERROR if the disk fails.
@@ -141,8 +144,8 @@ export class LevelDB {
    * Applies a batch of at most 128 MiB atomically, even across a crash. An empty batch with `sync` makes the earlier
    * writes durable.
    *
-   * Throws NO_SPACE or IO_ERROR if the disk fails. Then reads still work, but every write throws until the database is
-   * opened again. After reopening, the failed write may or may not be present.
+   * Throws NO_SPACE or IO_ERROR if the disk fails. After such a failure, reads still work, but every write throws until
+   * the database is opened again. After reopening, the failed write may or may not be present.
    */
   write(batch: WriteBatch, options?: WriteOptions): void {
     this.#checkBatch(batch);
@@ -154,8 +157,8 @@ export class LevelDB {
   }
 
   /**
-   * Does the same as `write`, but the event loop goes on while the write waits for a sync or a flush. Writes that wait
-   * together share one sync. All writes apply in the order of their calls. The caller may change the batch at once.
+   * Like `write`, but does not block the event loop while waiting for a sync or flush. Concurrent writes share one sync,
+   * and are applied in call order. The caller may reuse `batch` without awaiting the promise.
    */
   writeAsync(batch: WriteBatch, options?: WriteOptions): Promise<void> {
     try {
@@ -208,7 +211,7 @@ export class LevelDB {
     }
   }
 
-  /** Does the same as `compactRange`, while reads, writes and the event loop go on. */
+  /** Like `compactRange`, but does not block the event loop. Reads and writes may continue meanwhile. */
   async compactRangeAsync(begin?: Data | null, end?: Data | null): Promise<void> {
     try {
       for (const _ of this.#compaction(begin ?? undefined, end ?? undefined)) {
@@ -222,8 +225,8 @@ export class LevelDB {
   }
 
   /**
-   * Finishes the writes that wait, and makes all writes durable unless a write has failed. Then closes the iterators,
-   * releases the snapshots and unlocks the folder, even if it throws. Calling it again does nothing.
+   * Closes the database. Commits pending writes and syncs the log, unless an earlier write has failed. Even if the sync
+   * throws, iterators and snapshots are released and the folder is unlocked. A second call does nothing.
    */
   close(): void {
     if (this.#isClosed) return;

@@ -78,8 +78,8 @@ export class LevelIterator<Database> extends AbstractIterator<Database, Data, Da
 }
 
 /**
- * Resolves with `answer`, or rejects if `signal` is aborted. Checks the signal after an `await`, so that an abort right
- * after the call still rejects it.
+ * Resolves with `answer`, or rejects if `signal` is aborted. The signal is checked after the `await`, to catch an abort
+ * that comes right after the user has called `next()`.
  */
 async function unlessAborted<Result>(answer: Result | Promise<Result>, signal: AbortSignal): Promise<Result> {
   const result = await answer;

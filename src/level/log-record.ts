@@ -1,5 +1,6 @@
 /**
- * The files of the write-ahead log, and their bytes. Numbers are little endian.
+ * The on-disk format of the write-ahead log. The grammar gives the name and the content of a log file. Each write is one
+ * record. Numbers are little endian, and a u53 is an integer below 2^53 in 8 bytes.
  *
  *     name       = first "-" salt ".wal"
  *     first      = 16 decimal digits, the sequence number of the first write in the file
@@ -8,8 +9,8 @@
  *     record     = magic format length sequence synced payloadCrc headerCrc payload        32 bytes and the payload
  *     magic      = 2 bytes D7 77
  *     format     = u16, 1
- *     length     = u32, bytes of the payload
- *     sequence   = u53, the number of the write: that of the write before it, plus 1
+ *     length     = u32, the size of the payload in bytes
+ *     sequence   = u53, the sequence number of the write; it grows by 1 with each write
  *     synced     = u53, all writes up to this number were durable before the record was written
  *     payloadCrc = u32, CRC-32 of the payload
  *     headerCrc  = u32, CRC-32 of the 28 bytes before it

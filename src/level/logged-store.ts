@@ -18,7 +18,7 @@ const pauseMs = 100;
 
 /**
  * A store together with its write-ahead log. A write has four steps: `makeRoom`, `append`, an optional sync, and `apply`.
- * The next write begins only after the last step.
+ * The caller must finish one write before it begins the next.
  */
 export class LoggedStore {
   readonly store: Store;
@@ -49,8 +49,8 @@ export class LoggedStore {
   }
 
   /**
-   * Seals the memtable if it is full. Returns false if the writer must wait for the worker and try again. Throws if the
-   * log or the worker has failed.
+   * Prepares for a write: hands a full memtable to the background worker for flushing. Returns false if the worker is
+   * behind, so that the caller must wait and try again. Throws if the log or the worker has failed.
    */
   makeRoom(): boolean {
     this.#checkFailure();
@@ -59,8 +59,8 @@ export class LoggedStore {
   }
 
   /**
-   * Hands the memtable to the worker for flushing, and ends the current log file. Returns false if the worker cannot take
-   * it yet. Throws as `makeRoom` does.
+   * Hands the memtable to the background worker for flushing; later writes go to a new log file. Returns false if the
+   * worker cannot take another memtable yet. Throws if the log or the worker has failed.
    */
   trySeal(): boolean {
     this.#checkFailure();
@@ -106,12 +106,13 @@ export class LoggedStore {
     try {
       if (batch.count > 0) this.store.write(batch);
     } catch (error) {
-      // Out of memory, perhaps in the middle of the batch. Refuse all further writes, so that no flush stores half of it.
+      // The memtable may now hold half of the batch, for example if memory ran out. Refuse all further writes, so that
+      // this memtable is never flushed.
       throw this.#fail(error);
     }
   }
 
-  /** Syncs the log, unless it has failed before. Closes everything, even if the sync throws. */
+  /** Syncs the log, unless an earlier write has failed. Closes the log and the store even if the sync throws. */
   close(): void {
     try {
       if (this.#failure !== undefined) return;

@@ -18,11 +18,11 @@ export interface Options {
    * always verify checksums. Default: false.
    */
   readonly paranoidChecks?: boolean | undefined;
-  /** Bytes of writes that are collected in memory for one flush. Up to three such buffers exist. Default: 16 MiB. */
+  /** The size at which a memtable is flushed, in bytes. Up to three memtables exist at a time. Default: 16 MiB. */
   readonly writeBufferSize?: number | undefined;
-  /** Bytes of the cache for blocks. Default: 8 MiB. */
+  /** The size of the block cache, in bytes. Default: 8 MiB. */
   readonly cacheSize?: number | undefined;
-  /** Bytes of a block, the unit in which files are read. Default: 4,096. */
+  /** The size of a block, in bytes. Table files are read in whole blocks. Default: 4,096. */
   readonly blockSize?: number | undefined;
   /** The target size of a table file, in bytes. Default: an eighth of `writeBufferSize`, at most 8 MiB. */
   readonly maxFileSize?: number | undefined;
@@ -32,7 +32,7 @@ export interface Options {
   readonly filterBitsPerKey?: number | undefined;
   /** How new files are compressed. True means "zstd", and false means "none". Default: "none", which reads fastest. */
   readonly compression?: boolean | "none" | "prefixes" | "zstd" | undefined;
-  /** The level of zstd. Default: 1. */
+  /** The zstd compression level. Higher levels compress better, but more slowly. Default: 1. */
   readonly compressionLevel?: number | undefined;
   /** Receives the database's diagnostic messages, one line per call. It is called asynchronously. */
   readonly infoLog?: ((line: string) => void) | undefined;
@@ -72,7 +72,7 @@ export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
     filterBitsPerKey: options.filterBitsPerKey,
     compression: typeof compression === "boolean" ? (compression ? "zstd" : "none") : compression,
     compressionLevel: options.compressionLevel,
-    // Call `infoLog` asynchronously. The store logs in mid-operation, where a callback must not throw or write.
+    // Defer the user's `infoLog` callback: it might throw or write to the database while the store is in mid-operation.
     report: (line) => infoLog && clock.soon(() => infoLog(line)),
     acceptsRepaired: true,
   };

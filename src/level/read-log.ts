@@ -3,7 +3,10 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type LogFile, recordsOf } from "./log-record.ts";
 
 export interface LogContent {
-  /** The encoded batches by sequence number, unordered. An empty one marks a write that existed, but was not found. */
+  /**
+   * The encoded batch of each write, by sequence number, in no particular order. An empty value means that the log
+   * mentions this sequence number, but the write's own record was not found.
+   */
   readonly payloads: Map<number, Bytes>;
   /** The highest sequence number that any record reports as synced to disk. */
   readonly synced: number;
@@ -12,8 +15,8 @@ export interface LogContent {
 }
 
 /**
- * Reads all writes with sequence numbers above `after`, even if some in between are missing. Merges duplicates, because a
- * crash during recovery can leave two partial copies of the log. Throws as `recordsOf` does.
+ * Reads all writes with sequence numbers above `after`, even if some in between are missing. A write found in two files
+ * is returned once: recovery copies the log, and a crash can leave both copies behind. Throws as `recordsOf` does.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };

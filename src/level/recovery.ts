@@ -11,14 +11,17 @@ import { type LogFile, logFilesIn } from "./log-record.ts";
 import { readLog } from "./read-log.ts";
 import { WriteAheadLog } from "./write-ahead-log.ts";
 
-/** Returns the store's last sequence number as the Raft-style log position that a flush records. The term is always 0. */
+/**
+ * Returns the log position to record with a flush. The store expects a Raft index and term. An embedded database has
+ * neither, so it uses its last sequence number and term 0.
+ */
 export function appliedOf(store: Store): Applied {
   return { index: store.sequence, term: 0 };
 }
 
 /**
- * A write-ahead log of at most this size is not flushed to the store by `open` or `close`. `open` copies it into a new log
- * instead, which is faster than starting the worker thread for a flush.
+ * `open` and `close` flush the logged writes to table files if the write-ahead log is larger than this. For a smaller
+ * log, `open` copies the writes into a new log file, which is faster than starting the worker thread for a flush.
  */
 export const smallLogBytesMax = 256 * 1024;
 
@@ -32,8 +35,8 @@ export interface CheckedLog {
 /**
  * Reads the logged writes after the sequence number `flushed`, and stops at the first gap. Changes no file.
  *
- * A gap in unsynced writes is normal after a power cut, and the writes behind it are dropped. Throws CORRUPTION if the
- * missing write was synced, or if `paranoidChecks` is set and later writes exist.
+ * A gap in unsynced writes is normal after a power cut, and all writes after the gap are dropped. Throws CORRUPTION if
+ * the missing write was synced, or if `paranoidChecks` is set and later writes exist.
  */
 export function readCheckedLog(
   disk: Disk,
@@ -63,8 +66,8 @@ export function readCheckedLog(
 }
 
 /**
- * Applies the log to a store that was just opened, makes the result durable in new files, and returns the log for the next
- * writes.
+ * Replays the write-ahead log into a newly opened store. The replayed writes are flushed or copied to a new log, and the
+ * old log files are deleted. Returns the new log.
  */
 export function recover(env: EmbeddedEnv, folder: string, store: Store, checked: CheckedLog): WriteAheadLog {
   const { files } = checked;

@@ -17,8 +17,8 @@ export class Turns {
   }
 
   /**
-   * Call after an operation on `keys` keys. Returns `result` directly, or, once `keysPerTurn` keys have added up, a
-   * promise that resolves with it after a turn of the event loop.
+   * Call after each operation, with the number of keys that it touched. Usually returns `result` directly. After every
+   * `keysPerTurn` keys, returns a promise instead, which resolves with `result` after a turn of the event loop.
    */
   after<Result>(keys: number, result: Result): Result | Promise<Result> {
     this.#keys += Math.max(1, keys);

@@ -1,4 +1,4 @@
-/** The program of the thread that flushes and merges for an embedded store. It imports little, so that it starts fast. */
+/** The entry point of the worker thread that flushes and compacts an embedded store. It has few imports, to start fast. */
 import { serveWorker } from "../env/bun-workers.ts";
 import { Upkeep } from "../leveldb/upkeep/upkeep.ts";
 

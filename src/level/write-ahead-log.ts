@@ -4,7 +4,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { type LogFile, logFileOf, writeRecord } from "./log-record.ts";
 
-/** The largest buffer, in bytes, that is reused for the next write. Otherwise one huge batch would hold memory for ever. */
+/** A buffer is reused for the next write only up to this size, in bytes, so that a huge batch's memory gets freed. */
 export const keptBufferBytesMax = 4 * 1024 * 1024;
 
 interface OpenLogFile extends LogFile {
@@ -75,8 +75,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Appends an empty record that stores the last synced sequence number. Recovery then reports damage to the synced
-   * writes as corruption, instead of dropping them as a torn tail.
+   * Appends an empty record that says how far the log is synced. Without it, recovery could mistake damage to the last
+   * synced writes for an interrupted append, and silently drop them.
    */
   noteSynced(): void {
     const newest = this.#files.at(-1);
@@ -89,8 +89,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Deletes the log files, except the current one, whose writes are all at or below the flushed `sequence`. No sync is
-   * needed: if a file reappears after a crash, recovery skips its writes.
+   * Call when the store has flushed all writes up to `sequence`. Deletes the finished log files that hold no later write.
+   * The deletions need no sync: if a file reappears after a crash, recovery skips its writes.
    */
   dropUpTo(sequence: number): void {
     while (this.#files[0] !== this.#current && this.#files[0]!.lastSequence <= sequence) {
@@ -106,8 +106,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Syncs the folder if a log file was created, and returns all files with unsynced writes. Older files are included,
-   * because recovery stops at the first missing write.
+   * Syncs the folder if a log file was created, and returns all files with unsynced writes. Syncing only the newest file
+   * is not enough: if an older write is lost, recovery drops all writes after it.
    */
   #prepareSync(): OpenLogFile[] {
     if (!this.#areNamesSynced) this.#env.disk.syncFolder(this.#folder);

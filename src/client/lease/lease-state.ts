@@ -8,18 +8,18 @@ import { KVError } from "../kv-error.ts";
  */
 export const trustedShare = 0.9;
 
-/** What a client knows about a lease that it renews: until when the lease certainly lives, or why it is lost. */
+/** The client's state of a lease that it renews. Aborts the signal `lost` if no renewal is confirmed in time. */
 export class LeaseState {
   readonly id: string;
   readonly ttlMs: number;
   /**
-   * When the last confirmed grant or renewal was sent, on the client's monotonic clock. Measuring the time to live from
-   * here is safe, because the servers start it later, when they process the request.
+   * When the client sent the last successful grant or renewal, on its monotonic clock. The client counts the time to live
+   * from this moment. The servers start counting later, so the client never overestimates the time left.
    */
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
-  /** Replaces the plain revocation, for a lease that belongs to a lock. */
+  /** Set if the lease belongs to a lock. `Lease.revoke` calls it to revoke the lease and also delete the lock's key. */
   release: ((options: CallOptions) => Promise<void>) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
@@ -34,8 +34,8 @@ export class LeaseState {
   }
 
   /**
-   * A signal that is aborted when the lease is lost. The getter checks for expiry itself, because after the process was
-   * suspended, the caller may run before the expiry timer fires.
+   * A signal that is aborted when the lease is lost. The getter also checks the clock, because the expiry timer can be
+   * late, for example after the process was suspended.
    */
   get lost(): AbortSignal {
     const { signal } = this.#lost;

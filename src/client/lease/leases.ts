@@ -35,8 +35,8 @@ export class Leases {
   }
 
   /**
-   * Makes a lease, and returns its id. The client does not renew this lease: `client.lease` makes one that it renews.
-   * The code `ErrLeaseExists` says that the given id is in use.
+   * Creates a lease, and returns its id. The caller must renew it; for automatic renewal, use `client.lease()`. Rejects
+   * with `ErrLeaseExists` if the given id is in use.
    */
   async grant(options: GrantOptions): Promise<string> {
     const ttlMs = checkTtl(options?.ttlMs);
@@ -46,7 +46,7 @@ export class Leases {
     return lease;
   }
 
-  /** Restarts a lease's time to live, and returns it in ms. Returns undefined when the lease does not exist. */
+  /** Renews a lease once. Returns its full time to live in ms, or undefined if the lease does not exist. */
   async renew(lease: GivenLease, options: CallOptions = {}): Promise<number | undefined> {
     const [ttlMs] = (await renew(this.#core, [leaseIdOf(lease)], options)).ttlsMs;
     return ttlMs === 0 ? undefined : ttlMs;

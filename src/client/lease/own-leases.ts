@@ -13,11 +13,13 @@ import { Renewals } from "./renewals.ts";
  */
 const grantShareMax = 0.7;
 /**
- * The client gives up after this many grants in a row were answered too late to renew the lease. One slow grant may be
- * due to an election; several mean that the time to live is too short.
+ * How often the client requests a lease before it gives up, if each one arrives nearly expired (see `grantShareMax`). One
+ * slow reply may be due to an election; several mean that the time to live is too short.
  */
 const slowGrantsMax = 3;
-/** How long a failed `lease()` or `lock()` waits for its unused lease to be revoked before it rejects, in ms. */
+/**
+ * A failing `lease()` or `lock()` call first revokes the lease that it requested. It waits at most this many ms for that.
+ */
 const abandonMsMax = 500;
 
 export interface OwnLease {

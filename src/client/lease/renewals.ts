@@ -39,8 +39,8 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // Schedule the first renewal one interval after the grant was sent, but at least an eighth of an interval from now.
-    // That minimum lets leases whose grants were slow share one renewal request.
+    // The first renewal is due one interval after the grant was sent, which may be in the past if the grant was slow.
+    // Wait at least an eighth of an interval, so that several overdue leases can share one request.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }
@@ -93,8 +93,8 @@ export class Renewals {
 }
 
 /**
- * Renews leases once. Returns the time to live of each one, or 0 for a lease that has ended. `sentMs` is the time at which
- * the answered attempt was sent. A renewal may be repeated, so it does not wait in the queue of writes.
+ * Renews the leases `ids` in one request. Returns each lease's time to live (0 if it no longer exists), and when the
+ * successful attempt was sent. Bypasses `WriteQueue`, because applying a renewal twice is harmless.
  */
 export async function renew(
   core: ClientCore,

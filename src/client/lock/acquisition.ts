@@ -19,15 +19,15 @@ export interface LockOptions extends CallOptions {
   /** When the holder dies or cannot reach the cluster, the lock is free after this time, in ms. Default: 10,000. */
   readonly ttlMs?: number | undefined;
   /**
-   * How long the call waits for other holders, in ms. With 0 it takes only a free lock. Default: `timeoutMs` if it is
-   * passed to this call, otherwise no limit.
+   * How long to wait for the lock to become free, in ms. With 0, the call fails at once if the lock is taken. Default:
+   * `timeoutMs` if it is passed to this call, otherwise no limit.
    */
   readonly waitMs?: number | undefined;
 }
 
 /**
- * After holding a lock for this many ms, the client starts to watch the lock's key, to notice if somebody deletes it. The
- * delay saves the watch for locks that are held briefly.
+ * After holding a lock for this many ms, the client starts to watch the lock's key, to notice if somebody deletes it. A
+ * lock that is released sooner avoids the cost of a watch.
  */
 const unwatchedMs = 100;
 
@@ -37,7 +37,7 @@ interface Place extends OwnLease {
   readonly fence: number;
 }
 
-/** One call that acquires a lock: it joins the queue of the lock, and waits until all earlier keys are gone. */
+/** One `lock()` or `elect()` call. It adds a key to the lock's queue, and waits until all keys ahead of it are deleted. */
 export class Acquisition {
   readonly #core: ClientCore;
   readonly #leases: OwnLeases;
@@ -70,7 +70,7 @@ export class Acquisition {
     this.#name = `acquire ${JSON.stringify(fromUtf8(queue.name))}`;
   }
 
-  /** Resolves with the lock. A call that loses its lease or its key while it waits joins the queue again, at its end. */
+  /** Acquires the lock. If this waiter's lease or key is lost meanwhile, it starts again at the back of the lock's queue. */
   async run(value: Bytes): Promise<Lock> {
     for (;;) {
       const lock = await this.#tryOnce(value);
@@ -94,8 +94,9 @@ export class Acquisition {
   }
 
   /**
-   * Joins the lock's queue with one transaction, which grants a lease and puts this call's key. `isAlone` means that the
-   * queue was empty. The transaction does not return the queue, because the servers keep only small results for retries.
+   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` is true if the queue
+   * was empty. The transaction does not list the waiters, because the servers cannot resend a large result after a lost
+   * reply.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -108,8 +109,8 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // If a retry finds that the servers have discarded the result, `read` is not called. `isAlone` then stays false,
-      // which is safe: the caller reads the queue to find out.
+      // `read` is skipped if the reply was lost and the servers no longer have the result. Leaving `isAlone` false is
+      // safe: it only makes `#tryOnce` read the queue to see who is first.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -129,8 +130,9 @@ export class Acquisition {
   }
 
   /**
-   * Waits until this call's key is first in the lock's queue, and returns a revision at which it was. Returns undefined
-   * if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one waiter.
+   * Waits until this call's key is first in the lock's queue, and returns the revision of the read that showed this.
+   * Returns undefined if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one
+   * waiter.
    */
   async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
     while (!lease.lost.aborted) {
@@ -150,8 +152,8 @@ export class Acquisition {
   }
 
   /**
-   * Runs `request`, and cancels it when the caller aborts, the lease is lost, or `waitMs` has passed. Returns undefined
-   * in the last two cases, and after a temporary error while waiting for the lock. Throws otherwise.
+   * Runs one request of the acquisition. Returns undefined if the lease is lost or `waitMs` runs out during the request,
+   * or if a temporary error occurs while waiting behind a holder. Throws on any other error, or if the user aborts.
    */
   async #step<T>(
     lost: AbortSignal | undefined,
@@ -187,7 +189,7 @@ export class Acquisition {
     return new Lock(place);
   }
 
-  /** Reports the loss of the lock when somebody deletes its key or revokes its lease. The key existed at `revision`. */
+  /** Watches the holder's key for a deletion after `revision`, and marks the lock as lost if one occurs. */
   async #watchOwnKey({ key, fence, state }: Place, revision: number): Promise<void> {
     const signal = state.lost;
     for (let isFirst = true; !signal.aborted; isFirst = false) {

@@ -3,8 +3,8 @@
  *
  *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
  *
- * The keys stand in the order of the revisions at which they were created. The first one holds the lock. A client
- * that takes a lock often uses the key of an earlier lease again (spare-keys.ts).
+ * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse its released keys
+ * (spare-keys.ts), so the id in a key can be that of an earlier lease.
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { CallOptions } from "../call-options.ts";
@@ -24,7 +24,7 @@ export class LockQueue {
   readonly prefix: Bytes;
   readonly #client: QueueClient;
 
-  /** Throws TypeError for an empty name, which is most often a variable that was not set. */
+  /** Throws TypeError if `name` is empty, which usually means that the caller forgot to set a variable. */
   constructor(client: QueueClient, name: GivenBytes) {
     this.#client = client;
     this.name = keyOf(name);
@@ -37,8 +37,8 @@ export class LockQueue {
   }
 
   /**
-   * Whether `key`, which begins with `prefix`, belongs to this lock rather than to a nested one, such as "a/b" under "a".
-   * Like `whileHeld`, it does not check that the key still has its lease.
+   * Whether a key under `prefix` is an entry of this lock's queue, judged by its name alone. The prefix is not enough:
+   * the keys of a lock "a/b" also begin with the prefix of the lock "a".
    */
   has(key: Bytes): boolean {
     return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
@@ -52,7 +52,7 @@ export class LockQueue {
     return { records: records.sort((a, b) => a.created - b.created), revision: scan.revision! };
   }
 
-  /** Resolves when `key` is deleted after `revision`, also if this has happened already. */
+  /** Waits for a deletion of `key` at a revision above `revision`. The deletion may have happened before this call. */
   async awaitDeletion(key: Bytes, revision: number, signal: AbortSignal): Promise<void> {
     for await (const _ of this.#client.watch({
       key,
@@ -91,7 +91,7 @@ export class LockQueue {
   async *#firstKeys(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     const { records, revision } = await this.read(options);
     yield records[0];
-    // A Map keeps the order of insertion, and a new key is always the last one of the queue.
+    // The Map stays in queue order without sorting: it keeps insertion order, and new waiters always join at the back.
     const queue = new Map(records.map((record) => [record.keyText, record]));
     for await (const { events } of this.#client.watch({
       ...options,

@@ -7,11 +7,11 @@ import type { Lease } from "../lease/lease.ts";
 /**
  * A lock that this program has acquired. `await using` releases it.
  *
- * A process can be suspended at any moment, and lose the lock before it can notice. So protect each write: with
- * `{whileHeld: lock}` in kvraft, and with `fence` in other systems.
+ * A process can be suspended at any moment, and lose the lock before it can notice. To be safe, pass `{whileHeld: lock}`
+ * with each write to kvraft, and the fencing token `fence` with each write to an external system.
  */
 export class Lock implements HeldLock {
-  /** The key of this holder: the name of the lock, "/" and 16 hexadecimal digits. */
+  /** The key that represents this holder in the database: `<lock name>/<16 hexadecimal digits>`. */
   readonly key: Bytes;
   /**
    * The fencing token: the revision at which `key` was created. Each later holder has a greater one. Send it with each

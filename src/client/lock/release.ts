@@ -5,8 +5,8 @@ import { deleteOf, readRevision, transactionOf } from "../compound-writes.ts";
 import { hasCode } from "../kv-error.ts";
 
 /**
- * Revokes the lease of a lock, and deletes the key of its holder. The revocation alone is not enough: a plain put takes
- * the key out of the lease, and then the key would hold the lock for ever. A lock that has ended is no error.
+ * Releases a lock: revokes its lease and deletes the holder's key. The key is deleted explicitly because a put may have
+ * detached it from the lease, and it would otherwise block the lock for ever. Succeeds if the lock is already gone.
  */
 export async function release(
   send: SendChange,
@@ -24,7 +24,7 @@ export async function release(
   try {
     await run(revocation, deletion);
   } catch (error) {
-    // A lease with the maximum number of keys needs a transaction of its own.
+    // If the lease has very many keys, both operations together exceed a transaction's limits. Send them separately.
     if (!hasCode(error, "ErrTooMuch")) throw error;
     await run(revocation);
     await run(deletion);

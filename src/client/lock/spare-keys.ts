@@ -1,15 +1,16 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/** After taking the same lock this many times, a client reuses its old keys in the lock's queue: see `SpareKeys`. */
+/** A client creates a new key each time it takes a lock. After this many uses of one lock, it reuses its released keys. */
 const newKeysMax = 8;
 /** Memory limits: spare keys are kept for the `locksMax` most recently used locks, at most `keysPerLockMax` for each. */
 const locksMax = 1024;
 const keysPerLockMax = 64;
 
 /**
- * A pool of released lock keys that this client can reuse. Reading a lock's queue has to skip its deleted keys, which the
- * servers keep for an hour. With a new key for each acquisition, a busy lock would get slower and slower.
+ * A pool of released lock keys that this client can reuse. Deleted keys stay in the servers' history (an hour by
+ * default), and each read of a lock's queue must scan past them. With a new key for each acquisition, a busy lock would
+ * get slower and slower.
  *
  * Reuse is safe, because the key gets a new lease and a new fencing token each time.
  */

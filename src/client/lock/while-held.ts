@@ -12,8 +12,8 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * Operations that always fail with `ErrLeaseExists`, by granting one lease twice. A `whileHeld` write runs them when its
- * lock is lost. The loss must show in the status, because a retry may get the status without the results.
+ * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It grants one lease twice to force the status
+ * `ErrLeaseExists`. An empty branch would not do: a retry may get only the status, and could not tell which branch ran.
  */
 const failure = [grant, grant];
 
@@ -26,7 +26,8 @@ export function withLockCondition(send: SendChange): SendChange {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      // Skip two bytes to reach the wrapped transaction's result: the wrapper's `isTrue`, and the operation's status.
+      // The caller's transaction is nested in the one that checks the lock. Skip the two bytes before its result: the
+      // outer transaction's `isTrue`, and the nested transaction's status.
       payload.pass(2);
       return read(payload, head);
     };

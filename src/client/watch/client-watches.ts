@@ -26,8 +26,8 @@ const presentRevision: LeaderRequest<number> = {
 };
 
 /**
- * All watches of one client. They share one connection to one server, at first the leader. When that server fails, they
- * move to another server, and each watch continues at its own revision.
+ * All watches of one client. They share a connection to one server, preferably the leader. When that server fails, they
+ * move to another server, and each watch resumes where it left off.
  */
 export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #core: ClientCore;
@@ -36,15 +36,20 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   /** The watches that no server has accepted yet, with their deadlines. */
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
-  /** New watches without `from`, grouped by timeout. Each group shares one request for the current revision. */
+  /** New watches that need the cluster's current revision to start from, by timeout in ms. Each group shares one request. */
   readonly #unplaced = new Map<number, OpenWatch[]>();
-  /** The watches that have lost their server. Their `onDelay` callback is called again when a healthy server is found. */
+  /**
+   * The watches whose `onDelay` callback was told of a server failure. It is called again once a healthy server is found.
+   */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
   #server = "";
   /** The timer that reconnects after a failure. */
   #pause: Timer | undefined;
-  /** The addresses that have failed in the current pass over all servers. True means "belongs to another cluster". */
+  /**
+   * The servers that have failed in this round of reconnecting, by address. The value is true if the server failed
+   * because it belongs to a different cluster.
+   */
   readonly #failed = new Map<string, boolean>();
   #lastFailure: string | undefined;
 
@@ -146,8 +151,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   // ---- starting a watch ----
 
   /**
-   * Asks the leader for the current revision, and starts the watch after it. Watches that are created in the same turn of
-   * the event loop with the same timeout share one request.
+   * Asks the leader for the current revision, and starts the watch at the following one. Watches that are created in the
+   * same turn of the event loop with the same timeout share one request.
    */
   #startAtPresent(watch: OpenWatch, timeoutMs: number): void {
     const watches = this.#unplaced.get(timeoutMs) ?? [];

@@ -9,8 +9,8 @@ export interface FollowUpdate extends WatchUpdate {
   /** True when the events come from the initial scan: one put per existing key, with the revision of its last change. */
   readonly isInitial: boolean;
   /**
-   * False until the last update of the initial scan. When true, applying all updates so far gives the state at
-   * `revision`.
+   * True once all keys of the initial scan have been delivered, counting this update. From then on, the updates received
+   * so far add up to the range's content at `revision`.
    */
   readonly isComplete: boolean;
 }
@@ -20,7 +20,7 @@ interface Reader {
   watch(options: WatchOptions): Watch;
 }
 
-/** `follow` splits its initial scan into updates of about this many keys or bytes at most, to limit memory use. */
+/** While `follow` scans the existing keys, it yields an update whenever it has collected this many keys or bytes. */
 const initialKeysMax = 1000;
 const initialBytes = 1024 * 1024;
 

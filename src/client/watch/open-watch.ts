@@ -7,8 +7,8 @@ import type { WatchOptions } from "./watch-options.ts";
 /** A stream of changes to the watched keys. Read it with one `for await` loop. Leaving the loop closes the watch. */
 export interface Watch extends AsyncIterable<WatchUpdate> {
   /**
-   * Resolves when a server has accepted the watch. The watch delivers all changes after the resolved revision. Rejects when
-   * the watch ends before that. A program need not wait for this promise.
+   * Resolves once a server has accepted the watch, with the revision after which changes are delivered. Rejects if the
+   * watch ends before it is accepted. Awaiting this promise is optional.
    */
   readonly started: Promise<number>;
   /**
@@ -16,7 +16,7 @@ export interface Watch extends AsyncIterable<WatchUpdate> {
    * delivered. Requests in quick succession may share one report.
    */
   requestProgress(): void;
-  /** Ends the watch. Its loop ends without an error, and gets no more updates. */
+  /** Closes the watch. A `for await` loop over it ends normally, without further updates. */
   close(): void;
   [Symbol.dispose](): void;
 }
@@ -34,7 +34,7 @@ type Next = IteratorResult<WatchUpdate, undefined>;
 
 /**
  * The client's state of one watch: the revision it has reached, and a buffer of unread updates. The next page of events
- * is requested only when the buffer is empty, so it holds at most one page or one large revision.
+ * is requested only when the buffer is empty, so the buffer holds at most one page or one large revision.
  */
 export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly id: number;
@@ -168,7 +168,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.#part = [];
   }
 
-  /** Buffers a progress report (an update without events). It replaces an unread one before it, so they do not pile up. */
+  /** Buffers a progress report (an update without events). Of consecutive unread reports, only the newest is kept. */
   #addProgress(): void {
     if (this.#updates.at(-1)?.events.length === 0) this.#updates.pop();
     this.#updates.push({ revision: this.#upTo, events: [] });

@@ -10,7 +10,7 @@ import { type Failure, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
-/** How often, in ms, the client checks the health of the server that it watches, by asking how stale its data is. */
+/** The interval between health checks of the server that serves the watches, in ms. A check asks how stale its data is. */
 const checkEveryMs = 500;
 /**
  * The watches move to another server after this many failed health checks in a row. Counting checks, rather than elapsed
@@ -41,7 +41,7 @@ export interface WatchConnectionOwner {
 }
 
 /**
- * One connection to one server, for all watches of a client. It never reconnects: after a failure, a new one replaces it.
+ * The connection that carries all watches of a client. It never reconnects: after a failure, its owner creates a new one.
  */
 export class WatchConnection {
   readonly #core: ClientCore;

@@ -15,7 +15,7 @@ export class WatchEvent {
   readonly key: Bytes;
   /** The key with its new value. Undefined when the key was deleted. */
   readonly record: ScannedRecord | undefined;
-  /** The key before the change. Undefined when the key did not exist, or without the option `previous`. */
+  /** The key's record before the change. Set only if the watch has the option `previous` and the key existed. */
   readonly previous: ScannedRecord | undefined;
 
   constructor(
@@ -44,17 +44,20 @@ export class WatchEvent {
  */
 export interface WatchUpdate {
   readonly revision: number;
-  /** At most one event for each key. Empty only in a report of progress. */
+  /** The changes, at most one per key. Empty only in a progress report (see `Watch.requestProgress`). */
   readonly events: readonly WatchEvent[];
 }
 
-/** The events of a page, by their revisions. An update above `upTo` is only the first part of its revision. */
+/**
+ * One page of watch events, grouped by revision. All revisions up to `upTo` are complete. An update with a higher
+ * revision is partial: its remaining events follow on later pages.
+ */
 export interface UpdatePage {
   readonly updates: readonly WatchUpdate[];
   readonly upTo: number;
 }
 
-/** Decodes a page of events, with copies that do not keep a much larger receive buffer alive. Throws DecodeError. */
+/** Decodes a page of events. Copies keys and values that would keep a much larger buffer in memory. Throws DecodeError. */
 export function readEventPage(payload: ByteReader): UpdatePage {
   const { upTo, events } = decodeEventPage(payload);
   const kept = (key: Bytes, record: KeyRecord | undefined) =>

@@ -6,15 +6,16 @@ import type { GivenBytes } from "../given-bytes.ts";
 import { shown } from "../given-options.ts";
 import { type GivenRange, keyOf, rangeOf } from "../given-range.ts";
 
-/** Without `key`, `prefix`, `start` and `end`, `follow` and `watch` cover all keys. */
+/** The options that `follow` and `watch` share. If no key or range is given, all keys are watched. */
 export interface FollowOptions extends GivenRange {
   /** Only this key. It cannot be combined with `prefix`, `start` and `end`. */
   readonly key?: GivenBytes;
-  /** Each event also has the record that its key had before. */
+  /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;
   /**
-   * When only unwatched keys change, delivers an update without events within about 5 seconds. Use this if you save the
-   * revision to resume from later: otherwise it may grow so old that the servers have compacted it.
+   * If true, the watch also reports new revisions that change no watched key, as an empty update within about 5 seconds.
+   * Use it if you save the last revision to resume from: on a quiet range, the saved revision could otherwise be
+   * compacted.
    */
   readonly progress?: boolean;
   /**
@@ -22,19 +23,19 @@ export interface FollowOptions extends GivenRange {
    * the client.
    */
   readonly timeoutMs?: number;
-  /** Ends the watch. Its loop then throws a KVError with the code `Aborted`. */
+  /** Aborting this signal ends the watch: a `for await` loop over it throws a KVError with the code `Aborted`. */
   readonly signal?: AbortSignal;
   /**
-   * Called with the reason when a watch that has started has lost its server, and with undefined when the watch has a server
-   * in contact with the leader again. In between, events are delayed, and none is lost.
+   * Reports interruptions. Called with a reason when a running watch loses its server, and with undefined once it has a
+   * healthy server again. In between, events are delayed but not lost.
    */
   readonly onDelay?: (reason: string | undefined) => void;
 }
 
 export interface WatchOptions extends FollowOptions {
   /**
-   * The first revision whose events are wanted. If it does not exist yet, the watch waits for it. Default: the revision
-   * after the one that the database has when the watch starts.
+   * The first revision whose events are wanted. If it does not exist yet, the watch waits for it. Default: the current
+   * revision plus 1, so that only new changes are delivered.
    */
   readonly from?: number;
   /** Only events of these types. Default: `put`, `delete` and `expired`. */
