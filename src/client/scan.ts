@@ -122,12 +122,13 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     }
   }
 
-  /** Handles the abort signal: cancels the pending request, and drops the unread rows of the current page. */
+  /** Handles the abort signal: cancels the pending request, and drops all unread rows. */
   #aborted(): void {
     this.#isAborted = true;
     this.#stop.abort();
     this.#rows = [];
     this.#at = 0;
+    this.#ahead = undefined;
   }
 
   #end(): void {

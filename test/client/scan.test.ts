@@ -181,6 +181,18 @@ test("the time limit of a scan holds for each page, and a signal ends the scan",
     expect([error.outcome, error.code, count]).toEqual(["not-done", "Aborted", 2]);
   }));
 
+test("an aborted scan does not go on with a page that it has already fetched", () =>
+  inCluster(async (client) => {
+    await fill(client, ..."abcdefgh");
+    const abort = new AbortController();
+    const rows = client.scan({ signal: abort.signal })[Symbol.asyncIterator]();
+    await rows.next();
+    // This answer arrives after the second page.
+    await client.count();
+    abort.abort();
+    expect(await rows.next().catch((error: KVError) => error.code)).toBe("Aborted");
+  }));
+
 test("a refusal tells the oldest revision that can still be read", () =>
   inCluster(async (client, cluster) => {
     cluster.servers[0]!.handle = (request) => request.refuse("ErrCompacted", { oldestRevision: 7 });
