@@ -2,6 +2,7 @@
  * `make sim`: runs many seeds, or repeats one seed exactly.
  *
  *     RUNS=2000        how many seeds, counted up from a random one [100]
+ *     FROM=n           with RUNS: the first seed, instead of a random one
  *     SEED=n           repeats this seed; a commit hash is a seed, too
  *     TRACE=1          with SEED: prints every event
  *     SHRINK=1         with SEED: makes a failing world smaller, and prints the rest
@@ -11,10 +12,11 @@ import { CoverageSum } from "./coverage-sum.ts";
 import { drawPlan } from "./draw-plan.ts";
 import { describePlan, type Plan } from "./plan.ts";
 import { type Report, runPlan } from "./run-plan.ts";
+import { runSeeds } from "./run-seeds.ts";
 import { seedOf } from "./seeds.ts";
 import { shrink } from "./shrink.ts";
 
-const { RUNS: runs = "100", SEED: seed, TRACE: trace, SHRINK: wantsShrink } = process.env;
+const { RUNS: runs = "100", FROM: from, SEED: seed, TRACE: trace, SHRINK: wantsShrink } = process.env;
 
 /** In this many runs, every kind of event must happen. A simulator with few events finds few bugs. */
 const runsThatSeeAll = 2000;
@@ -32,13 +34,12 @@ async function replay(asked: number): Promise<void> {
 }
 
 async function runMany(count: number): Promise<void> {
-  const first = seedOf(crypto.randomUUID().replaceAll("-", ""));
+  const first = seedOf(from ?? crypto.randomUUID().replaceAll("-", ""));
   const startMs = performance.now();
   const coverage = new CoverageSum();
   const sum = { runs: 0, failed: 0, operations: 0, acknowledged: 0, virtualMs: 0 };
   console.log(`seeds ${first}..${first + count - 1}`);
-  for (let at = 0; at < count; at++) {
-    const report = await runPlan(drawPlan(first + at));
+  await runSeeds(first, count, (report) => {
     sum.runs++;
     sum.operations += report.operations;
     sum.acknowledged += report.acknowledged;
@@ -49,8 +50,9 @@ async function runMany(count: number): Promise<void> {
       for (const line of describePlan(report.plan)) console.log(line);
       tell(report);
     }
-    if (process.stderr.isTTY) process.stderr.write(`\r${at + 1} of ${count}, ${sum.failed} failed `);
-  }
+    if (process.stderr.isTTY) process.stderr.write(`\r${sum.runs} of ${count}, ${sum.failed} failed `);
+    else if (sum.runs % 200 === 0) process.stderr.write(`${sum.runs} of ${count}\n`);
+  });
   const seconds = (performance.now() - startMs) / 1000;
   console.log(
     `${sum.runs} runs, ${sum.failed} failed: ${sum.operations} operations, ${sum.acknowledged} of them ok; ` +
