@@ -95,7 +95,10 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   async #turn(request: Bytes): Promise<void> {
     try {
       this.#isAwaited = true;
-      const page = (await this.#ahead) ?? (await this.#ask(request, this.#stop.signal));
+      const ahead = await this.#ahead;
+      // After an abort, the prefetched page is not used, and `#ask` throws.
+      const page =
+        ahead === undefined || this.#isAborted ? await this.#ask(request, this.#stop.signal) : ahead;
       this.#isAwaited = false;
       this.#rows = page.rows;
       this.#at = 0;
@@ -122,13 +125,12 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     }
   }
 
-  /** Handles the abort signal: cancels the pending request, and drops all unread rows. */
+  /** Handles the abort signal: cancels the pending request, and drops the unread rows of the current page. */
   #aborted(): void {
     this.#isAborted = true;
     this.#stop.abort();
     this.#rows = [];
     this.#at = 0;
-    this.#ahead = undefined;
   }
 
   #end(): void {
