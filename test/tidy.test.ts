@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { dirname, join, normalize } from "node:path";
+import { basename, dirname, join, normalize } from "node:path";
 import { Glob } from "bun";
 
 // The design as a test: which room may use which, which rooms hold nothing of the outside world, and that what
@@ -148,6 +148,16 @@ test("every file is used", () => {
     "src/raft/describe.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
+});
+
+test("no two files have the same name, unless they are named after a command", () => {
+  const isCommand = (file: string) =>
+    file.startsWith("src/kv/commands/") || /^export const \w+Command: Command\b/m.test(sources.get(file)!);
+  const byName = Map.groupBy(
+    files.filter((file) => !isCommand(file)),
+    (file) => basename(file),
+  );
+  expect([...byName.values()].filter((same) => same.length > 1)).toEqual([]);
 });
 
 test("every exported name is used or is public", async () => {

@@ -10,7 +10,7 @@ import type { ServerConfig } from "../config/config.ts";
 import type { DiskLock } from "../env/disk.ts";
 import type { Env } from "../env/env.ts";
 import { namesIn } from "../env/names-in.ts";
-import { stateRetention } from "../kv/history/retention.ts";
+import { stateRetention } from "../kv/history/state-retention.ts";
 import { checkLevel, supportedLevel } from "../kv/level.ts";
 import { LevelDB } from "../leveldb/level-db.ts";
 import { formatAddresses } from "../lib/address.ts";

@@ -5,7 +5,7 @@
 import type { Disk, DiskLock } from "../env/disk.ts";
 import type { Env } from "../env/env.ts";
 import { OverlayDisk } from "../env/overlay-disk.ts";
-import { stateRetention } from "../kv/history/retention.ts";
+import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { LevelDB } from "../leveldb/level-db.ts";
 import { assert, unreachable } from "../lib/assert.ts";

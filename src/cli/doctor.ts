@@ -4,7 +4,7 @@ import type { Diagnosed, Diagnosis, DoctorProgress } from "../server/folder-exam
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine } from "./output.ts";
-import { ProgressLine, percentOf, runInTurns } from "./progress.ts";
+import { ProgressLine, percentOf, runInTurns } from "./progress-line.ts";
 
 export const doctorCommand: Command = {
   name: "doctor",

@@ -1,9 +1,9 @@
 import { AbstractIterator } from "abstract-level";
 import type { Bytes } from "../lib/bytes.ts";
+import type { RangeCursor } from "./cluster-cursor.ts";
+import { throwForLevel } from "./error-codes.ts";
 import type { HeldRevision } from "./held-revision.ts";
 import { asBuffer, type KeySpace } from "./key-space.ts";
-import { throwForLevel } from "./level-error.ts";
-import type { RangeCursor } from "./range-cursor.ts";
 
 /**
  * A cursor, and the handle that protects its revision from compaction. `held` is undefined when the cursor reads from an

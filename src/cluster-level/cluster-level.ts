@@ -25,12 +25,12 @@ import { realClientEnv } from "../env/client-env.ts";
 import type { Clock } from "../env/clock.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";
 import { CallOrder } from "./call-order.ts";
+import { RangeCursor } from "./cluster-cursor.ts";
 import { ClusterIterator, type OpenCursor } from "./cluster-iterator.ts";
 import { ClusterSnapshot } from "./cluster-snapshot.ts";
+import { throwForLevel } from "./error-codes.ts";
 import { HeldRevision, presentRevision } from "./held-revision.ts";
 import { asBuffer, type Bounds, KeySpace } from "./key-space.ts";
-import { throwForLevel } from "./level-error.ts";
-import { RangeCursor } from "./range-cursor.ts";
 
 export type { ClusterSnapshot };
 

@@ -3,7 +3,7 @@ import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
-import { type BootRow, decodeBoots } from "./boots.ts";
+import { type BootRow, decodeBoots } from "./admitted-boots.ts";
 import { type Command, decodeCommand } from "./command.ts";
 import type { SessionStamp } from "./command-head.ts";
 import { executeBoots } from "./commands/boots.ts";
@@ -191,7 +191,7 @@ export class StateMachine {
     return this.#state.store.get(configurationKey);
   }
 
-  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see boots.ts. */
+  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see admitted-boots.ts. */
   get boots(): ReadonlyMap<string, BootRow> {
     return this.#state.boots;
   }

@@ -1,4 +1,4 @@
-import type { BootRow } from "./boots.ts";
+import type { BootRow } from "./admitted-boots.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
@@ -27,7 +27,7 @@ export interface State {
   clockMs: number;
   /** Add this to `clockMs` to get the cluster's wall time, in ms since 1970. */
   wallOffsetMs: number;
-  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see boots.ts. */
+  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see admitted-boots.ts. */
   boots: Map<string, BootRow>;
   /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
   bootsChanges: number;

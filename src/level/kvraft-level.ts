@@ -10,7 +10,7 @@ import {
   type RepairReport,
   type WriteBatch,
   type WriteOptions,
-} from "./level-db.ts";
+} from "./embedded-level-db.ts";
 import { LevelError, throwLevelError } from "./level-error.ts";
 import { LevelIterator, type LevelIteratorOptions } from "./level-iterator.ts";
 import { LevelSnapshot } from "./level-snapshot.ts";

@@ -1,5 +1,5 @@
 import { AbstractSnapshot } from "abstract-level";
-import type { Snapshot } from "./level-db.ts";
+import type { Snapshot } from "./embedded-level-db.ts";
 
 /** `AbstractSnapshot`, retyped because abstract-level's type declarations omit the constructor's `options` argument. */
 const SnapshotBase: new (options: object) => AbstractSnapshot = AbstractSnapshot;

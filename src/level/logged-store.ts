@@ -5,7 +5,7 @@ import type { WriteBatch } from "../leveldb/write-batch.ts";
 import { KvraftError } from "../lib/error.ts";
 import { withEmbeddedAdvice } from "./advice.ts";
 import { refuseLoneLog } from "./folder.ts";
-import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax } from "./recovery.ts";
+import { appliedOf, type CheckedLog, readCheckedLog, recover, smallLogBytesMax } from "./log-replay.ts";
 import type { WriteAheadLog } from "./write-ahead-log.ts";
 
 /**

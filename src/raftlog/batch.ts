@@ -29,7 +29,7 @@ import { assert } from "../lib/assert.ts";
 import { type Bytes, toHex } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../lib/codec.ts";
-import type { LogOwner } from "./options.ts";
+import type { LogOwner } from "./log-options.ts";
 
 export const batchHeaderBytes = 32;
 export const batchFormat = 1;

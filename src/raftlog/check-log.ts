@@ -11,7 +11,7 @@ import { batchSeed } from "./batch.ts";
 import { BatchReader, findBatch } from "./batch-reader.ts";
 import { LogError } from "./log-errors.ts";
 import type { LogMap } from "./log-map.ts";
-import type { LogOwner } from "./options.ts";
+import type { LogOwner } from "./log-options.ts";
 import { RecordReader } from "./records.ts";
 import { chainOf, LogScan, readSegment, type TornWrite } from "./recovery.ts";
 import { firstBatchOfName, isUnfinishedName, ownerOfSegment, segmentHeaderBytes } from "./segment.ts";

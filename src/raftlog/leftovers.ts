@@ -1,5 +1,5 @@
 import type { Disk } from "../env/disk.ts";
-import type { LogOwner } from "./options.ts";
+import type { LogOwner } from "./log-options.ts";
 import { chainOf, readSegments } from "./recovery.ts";
 import { isUnfinishedName } from "./segment.ts";
 

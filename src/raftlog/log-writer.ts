@@ -3,7 +3,7 @@ import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { batchHeaderBytes, batchSeed, sealBatch } from "./batch.ts";
-import type { LogOptions, LogOwner } from "./options.ts";
+import type { LogOptions, LogOwner } from "./log-options.ts";
 import {
   encodeSegmentHeader,
   type SegmentHeader,

@@ -8,8 +8,8 @@ import { EntryTail } from "./entry-tail.ts";
 import { removeFiles } from "./leftovers.ts";
 import { setBackError } from "./log-errors.ts";
 import { LogMap } from "./log-map.ts";
+import { defaultLogOptions, type LogOptions, type LogOwner, type StoredPart } from "./log-options.ts";
 import { type BatchPlace, type Beginning, LogWriter, type SegmentStart } from "./log-writer.ts";
-import { defaultLogOptions, type LogOptions, type LogOwner, type StoredPart } from "./options.ts";
 import {
   entryDataBytesMax,
   entryOverheadBytes,

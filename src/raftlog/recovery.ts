@@ -21,7 +21,7 @@ import { batchHeaderBytes, batchSeed } from "./batch.ts";
 import { BatchReader, endOfContent, findBatch } from "./batch-reader.ts";
 import { damageError } from "./log-errors.ts";
 import { LogMap } from "./log-map.ts";
-import type { LogOwner } from "./options.ts";
+import type { LogOwner } from "./log-options.ts";
 import { RecordReader } from "./records.ts";
 import { decodeSegmentHeader, firstBatchOfName, type SegmentHeader, segmentHeaderBytes } from "./segment.ts";
 import { StoredSegment } from "./stored-segment.ts";

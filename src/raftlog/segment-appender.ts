@@ -1,7 +1,7 @@
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import type { LogOptions } from "./options.ts";
+import type { LogOptions } from "./log-options.ts";
 
 /** How many bytes to preallocate in a new segment file. The amount grows with the file, up to `aheadBytes`. */
 const firstAheadBytes = 256 * 1024;

@@ -38,7 +38,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../lib/codec.ts";
 import type { HardState, Index, NodeId, Term } from "../raft/types.ts";
 import { damageError, LogError } from "./log-errors.ts";
-import type { LogOwner } from "./options.ts";
+import type { LogOwner } from "./log-options.ts";
 
 export const segmentHeaderBytes = 4096;
 const magicNumber = 0x73_67_6b_d7;

@@ -1,7 +1,7 @@
 import type { ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
 import type { Prng } from "../env/prng.ts";
-import { stateRetention } from "../kv/history/retention.ts";
+import { stateRetention } from "../kv/history/state-retention.ts";
 import type { Result } from "../kv/result.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { LevelDB } from "../leveldb/level-db.ts";
@@ -16,7 +16,6 @@ import type { ProcessStart } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
 import { MemberBoots } from "./boots/member-boots.ts";
 import { type AcceptedPeers, ProcessLinks } from "./boots/process-links.ts";
-import { ClusterLevel } from "./cluster-level.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { CorruptionCheck } from "./corruption-check.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
@@ -32,6 +31,7 @@ import {
 import type { Identity } from "./folder/identity.ts";
 import { Freshness } from "./freshness.ts";
 import { HistoryCompaction } from "./history/history-compaction.ts";
+import { ClusterLevel } from "./level-raiser.ts";
 import { LogCompaction } from "./log-compaction.ts";
 import { makeRaft } from "./make-raft.ts";
 import { KnownMembers, storedMembers } from "./members/known-members.ts";

@@ -13,7 +13,7 @@ import { equalBytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { type Finding, type Progress, problemOf } from "../lib/examination.ts";
 import { checkLog, type LogCheck, type LogSummary, ownerOfLog } from "../raftlog/check-log.ts";
-import type { LogOwner } from "../raftlog/options.ts";
+import type { LogOwner } from "../raftlog/log-options.ts";
 import { BootList } from "../replica/boots/boot-list.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
 import { condemnationOf, restoredEntry } from "../replica/folder/data-folder.ts";

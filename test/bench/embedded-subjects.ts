@@ -61,7 +61,7 @@ function levelOpener(Level: typeof KvraftLevel): Open {
 }
 
 async function directOpener(): Promise<Open> {
-  const { LevelDB, WriteBatch } = await import("../../src/level/level-db.ts");
+  const { LevelDB, WriteBatch } = await import("../../src/level/embedded-level-db.ts");
   return (folder) => {
     const database = LevelDB.open(folder, { createIfMissing: true });
     const batch = new WriteBatch();

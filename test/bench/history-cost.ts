@@ -9,7 +9,7 @@ import { defaultHistory, defaultLimits } from "../../src/config/config.ts";
 import { realEnv } from "../../src/env/real-env.ts";
 import { compactCommand, encodeCommand, levelCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";
-import { stateRetention } from "../../src/kv/history/retention.ts";
+import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";

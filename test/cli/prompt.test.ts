@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { History, historyPath } from "../../src/cli/prompt/history.ts";
+import { History, historyPath } from "../../src/cli/prompt/history-file.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-prompt-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -368,7 +368,7 @@ describe("the history", () => {
   test("leaves no file without its first line on a full disk, and works later", () => {
     const path = join(folder, "on a full disk");
     const program = `
-      const { History } = await import(${JSON.stringify(join(import.meta.dir, "../../src/cli/prompt/history.ts"))});
+      const { History } = await import(${JSON.stringify(join(import.meta.dir, "../../src/cli/prompt/history-file.ts"))});
       new History(${JSON.stringify(path)}, () => process.exit(7)).add("get a");`;
     const limited = ["sh", "-c", 'ulimit -f 0; exec "$0" -e "$1"', process.execPath, program];
     expect(Bun.spawnSync(limited).exitCode).toBe(7);

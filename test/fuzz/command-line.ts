@@ -5,7 +5,7 @@ import { parseCommandLine } from "../../src/cli/args.ts";
 import { commands } from "../../src/cli/commands.ts";
 import { parseEndpointList } from "../../src/cli/endpoints.ts";
 import { complete } from "../../src/cli/prompt/completion.ts";
-import { History, historyLinesMax, historyMark, isKept } from "../../src/cli/prompt/history.ts";
+import { History, historyLinesMax, historyMark, isKept } from "../../src/cli/prompt/history-file.ts";
 import { quoteWord, showBytes, splitWords } from "../../src/cli/prompt/quoting.ts";
 import { ReplSession } from "../../src/cli/prompt/repl-session.ts";
 import { KVError } from "../../src/client/kv-error.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { Prng } from "../../src/env/prng.ts";
-import { stateRetention } from "../../src/kv/history/retention.ts";
+import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import type { KeyRecord } from "../../src/kv/key-record.ts";
 import { userKey } from "../../src/kv/keys.ts";
 import { type PageLimits, writePage } from "../../src/kv/page-writer.ts";

@@ -1,4 +1,4 @@
-import { stateRetention } from "../../src/kv/history/retention.ts";
+import { stateRetention } from "../../src/kv/history/state-retention.ts";
 import type { Result } from "../../src/kv/result.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";

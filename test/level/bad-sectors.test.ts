@@ -1,7 +1,7 @@
 // Goal: a repair saves everything around a sector that the disk cannot read. Only the failing system calls are imitated.
 import { afterAll, afterEach, expect, mock, spyOn, test } from "bun:test";
 import * as fs from "node:fs";
-import { LevelDB } from "../../src/level/level-db.ts";
+import { LevelDB } from "../../src/level/embedded-level-db.ts";
 import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 import { entriesOf } from "./machine.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { LevelDB, WriteBatch } from "../../src/level/level-db.ts";
+import { LevelDB, WriteBatch } from "../../src/level/embedded-level-db.ts";
 import { logFileOf, recordsOf, writeRecord } from "../../src/level/log-record.ts";
 import { toHex } from "../../src/lib/bytes.ts";
 import { crc32 } from "../../src/lib/checksum.ts";

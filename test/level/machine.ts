@@ -1,6 +1,6 @@
 import type { EmbeddedEnv } from "../../src/env/embedded-env.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { LevelDB, type Options } from "../../src/level/level-db.ts";
+import { LevelDB, type Options } from "../../src/level/embedded-level-db.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 import type { Fate } from "../sim/plan.ts";

@@ -8,7 +8,7 @@ afterAll(cleanUp);
 
 const modules: Record<string, string> = {
   "kvraft/level": resolve("src/level/kvraft-level.ts"),
-  "kvraft/leveldb": resolve("src/level/level-db.ts"),
+  "kvraft/leveldb": resolve("src/level/embedded-level-db.ts"),
   "classic-level": resolve("node_modules/classic-level"),
 };
 

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { LevelDB } from "../../src/level/embedded-level-db.ts";
 import { KvraftLevel } from "../../src/level/kvraft-level.ts";
-import { LevelDB } from "../../src/level/level-db.ts";
 import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 import { entriesOf, folder, Machine } from "./machine.ts";
 

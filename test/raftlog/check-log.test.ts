@@ -6,7 +6,7 @@ import { describe, expect, test } from "bun:test";
 import { batchSeed } from "../../src/raftlog/batch.ts";
 import { BatchReader } from "../../src/raftlog/batch-reader.ts";
 import { checkLog, type LogCheck, ownerOfLog } from "../../src/raftlog/check-log.ts";
-import type { LogOwner } from "../../src/raftlog/options.ts";
+import type { LogOwner } from "../../src/raftlog/log-options.ts";
 import { segmentHeaderBytes } from "../../src/raftlog/segment.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {

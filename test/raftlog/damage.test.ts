@@ -4,7 +4,7 @@ import { ByteWriter } from "../../src/lib/codec.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import { batchHeaderBytes, batchSeed, sealBatch } from "../../src/raftlog/batch.ts";
 import { BatchReader, endOfContent, findBatch } from "../../src/raftlog/batch-reader.ts";
-import { defaultLogOptions } from "../../src/raftlog/options.ts";
+import { defaultLogOptions } from "../../src/raftlog/log-options.ts";
 import { Persister } from "../../src/raftlog/persister.ts";
 import { segmentHeaderBytes } from "../../src/raftlog/segment.ts";
 import { CrashDisk } from "./crash-disk.ts";

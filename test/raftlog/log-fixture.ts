@@ -2,7 +2,7 @@ import type { Disk } from "../../src/env/disk.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import type { Entry, EntryKind, HardState, NodeId } from "../../src/raft/types.ts";
-import type { LogOptions } from "../../src/raftlog/options.ts";
+import type { LogOptions } from "../../src/raftlog/log-options.ts";
 import { Persister, type SavedState } from "../../src/raftlog/persister.ts";
 import type { CrashDisk } from "./crash-disk.ts";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { batchHeaderBytes } from "../../src/raftlog/batch.ts";
-import type { LogOptions } from "../../src/raftlog/options.ts";
+import type { LogOptions } from "../../src/raftlog/log-options.ts";
 import type { Persister } from "../../src/raftlog/persister.ts";
 import { CrashDisk } from "./crash-disk.ts";
 import {

@@ -5,7 +5,7 @@ import type { LevelCommand } from "../../src/kv/commands/level.ts";
 import type { Status } from "../../src/kv/result-status.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import type { NodeId } from "../../src/raft/types.ts";
-import { ClusterLevel } from "../../src/replica/cluster-level.ts";
+import { ClusterLevel } from "../../src/replica/level-raiser.ts";
 import type { MemberRole } from "../../src/replica/members/member-record.ts";
 import { type Member, membersOf } from "../../src/replica/members/members.ts";
 

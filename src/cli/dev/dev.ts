@@ -6,7 +6,7 @@ import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
-import { ProgressLine } from "../progress.ts";
+import { ProgressLine } from "../progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
 import { leaderOf } from "../status.ts";
 import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";

@@ -5,7 +5,7 @@ import { untilInterrupted } from "../interruption.ts";
 import { writeLines } from "../line-writer.ts";
 import { NewFile } from "../new-file.ts";
 import { jsonLine, keysText } from "../output.ts";
-import { ProgressLine } from "../progress.ts";
+import { ProgressLine } from "../progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { numberFlag, rangeFlags, rangeOf, rangeOptions, revisionFlag } from "./range-flags.ts";
 import { writeRecord } from "./record-lines.ts";

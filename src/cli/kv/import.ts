@@ -3,7 +3,7 @@ import type { Call, Command, Context, Input } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { jsonLine, keysText } from "../output.ts";
-import { ProgressLine, percentOf } from "../progress.ts";
+import { ProgressLine, percentOf } from "../progress-line.ts";
 import { withClient } from "../with-client.ts";
 import { DamagedLine, ImportJob } from "./import-job.ts";
 import { numberFlag } from "./range-flags.ts";

@@ -1,7 +1,7 @@
 import type { Command } from "../context.ts";
 import { withClient } from "../with-client.ts";
 import { changeWhenCaughtUp } from "./catch-up.ts";
-import { tellChange } from "./change.ts";
+import { tellChange } from "./done-change.ts";
 import { parseMemberName } from "./name.ts";
 
 export const memberAddCommand: Command = {

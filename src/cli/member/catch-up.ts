@@ -2,8 +2,8 @@ import { KVError } from "../../client/kv-error.ts";
 import { isToldByLeader, type MemberList, type MemberStatus } from "../../client/member-list.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import type { Client, Context } from "../context.ts";
-import { ProgressLine } from "../progress.ts";
-import { type DoneChange, doneChange } from "./change.ts";
+import { ProgressLine } from "../progress-line.ts";
+import { type DoneChange, doneChange } from "./done-change.ts";
 import { type FoundNode, findNode, type MemberName, neverMember, noMember } from "./name.ts";
 
 /** A voter, and the learner that takes its place. */

@@ -1,6 +1,6 @@
 import type { Command } from "../context.ts";
 import { withClient } from "../with-client.ts";
-import { doneChange, tellChange } from "./change.ts";
+import { doneChange, tellChange } from "./done-change.ts";
 import { findNode, neverMember, parseMemberName } from "./name.ts";
 
 export const memberRemoveCommand: Command = {

@@ -2,7 +2,7 @@ import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { withClient } from "../with-client.ts";
 import { changeWhenCaughtUp, type NamedReplacement } from "./catch-up.ts";
-import { tellChange } from "./change.ts";
+import { tellChange } from "./done-change.ts";
 import { parseMemberName } from "./name.ts";
 
 export const memberReplaceCommand: Command = {

@@ -4,7 +4,7 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Client, Context } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf } from "../exit-status.ts";
 import { type Completion, complete } from "./completion.ts";
-import { History, historyLinesMax, historyPath } from "./history.ts";
+import { History, historyLinesMax, historyPath } from "./history-file.ts";
 import type { ReplSession } from "./repl-session.ts";
 
 const promptText = ">> ";

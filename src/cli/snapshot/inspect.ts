@@ -4,7 +4,7 @@ import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
 import { describeError, exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output.ts";
-import { ProgressLine, percentOf, runInTurns } from "../progress.ts";
+import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",

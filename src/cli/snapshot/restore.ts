@@ -4,7 +4,7 @@ import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
 import { jsonLine } from "../output.ts";
-import { ProgressLine, percentOf } from "../progress.ts";
+import { ProgressLine, percentOf } from "../progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
 import { withBackup } from "./inspect.ts";
 

@@ -6,7 +6,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine, roundedSize } from "../output.ts";
-import { ProgressLine, percentOf, runInTurns } from "../progress.ts";
+import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
 

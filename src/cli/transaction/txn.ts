@@ -8,7 +8,7 @@ import { jsonLine } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { parseJson } from "./json.ts";
 import { printResults, resultFields } from "./results.ts";
-import { runTransaction } from "./run.ts";
+import { runTransaction } from "./run-transaction.ts";
 import { parseText } from "./text.ts";
 
 export const txnCommand: Command = {

@@ -1,20 +1,20 @@
 /**
- * The body of a `boots` command is one length-prefixed byte string: a list of server starts, encoded as in ../boots.ts. Only
- * a leader proposes this command, and never in a client's session.
+ * The body of a `boots` command is one length-prefixed byte string: a list of server starts, encoded as in
+ * ../admitted-boots.ts. Only a leader proposes this command, and never in a client's session.
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { type BootRow, decodeBoots, encodeBoots, noteBoots } from "../boots.ts";
+import { type BootRow, decodeBoots, encodeBoots, noteBoots } from "../admitted-boots.ts";
 import { CommandHead } from "../command-head.ts";
 import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Records in the replicated state which boots (server starts) the leader has accepted. ../boots.ts says why. */
+/** Records in the replicated state which boots (server starts) the leader has accepted. ../admitted-boots.ts says why. */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";
-  /** The encoded boots (starts of server processes): see ../boots.ts. */
+  /** The encoded boots (starts of server processes): see ../admitted-boots.ts. */
   readonly boots: Bytes;
 
   constructor(reader: ByteReader) {

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
-import { type BootRow, encodeBoots } from "../../kv/boots.ts";
+import { type BootRow, encodeBoots } from "../../kv/admitted-boots.ts";
 import { encodeCommand } from "../../kv/command.ts";
 import { nobody } from "../../kv/command-head.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";

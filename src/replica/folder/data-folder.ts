@@ -14,7 +14,7 @@ import { DecodeError } from "../../lib/codec.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
 import type { Entry, Index, NodeId } from "../../raft/types.ts";
 import { removeLogLeftovers } from "../../raftlog/leftovers.ts";
-import type { LogOwner } from "../../raftlog/options.ts";
+import type { LogOwner } from "../../raftlog/log-options.ts";
 import { Persister } from "../../raftlog/persister.ts";
 import { BootList } from "../boots/boot-list.ts";
 import { BootMemory } from "../boots/boot-memory.ts";

@@ -88,7 +88,7 @@ test("on Bun, a program starts a server and opens an embedded store, and both ke
 });
 
 test.each([
-  ["kvraft/leveldb", "level/level-db"],
+  ["kvraft/leveldb", "level/embedded-level-db"],
   ["kvraft/level", "level/kvraft-level"],
   ["kvraft/server", "server/embedded-server"],
 ])("on Node.js, an import from %s says that it needs Bun", async (entry, source) => {

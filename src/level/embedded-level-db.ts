@@ -14,9 +14,9 @@ import { bufferOf, type Data, keyBytesOf, textOf } from "./data.ts";
 import { ownFolder } from "./folder.ts";
 import { GroupCommit, retryMs } from "./group-commit.ts";
 import { LevelDBIterator } from "./iterator.ts";
+import { removeLog } from "./log-replay.ts";
 import { LoggedStore } from "./logged-store.ts";
-import { envOf, type Options, storeOptionsOf } from "./options.ts";
-import { removeLog } from "./recovery.ts";
+import { envOf, type Options, storeOptionsOf } from "./open-options.ts";
 import { ReusedBatch } from "./reused-batch.ts";
 
 export type { Data, LevelDBIterator, Options, RepairReport };
