@@ -226,8 +226,8 @@ export class SqliteBlocks {
 }
 
 /**
- * The pages of one level of the tree, in order. For each page, `lastBlocks` has the number of the last block in its
- * subtree.
+ * One level of SQLite's B-tree, from left to right. `leaves[i]` is a page number, and `lastBlocks[i]` is the highest block
+ * number in or below that page. The pages are real leaves only when the search has reached the lowest level.
  */
 interface Leaves {
   readonly leaves: number[];

@@ -18,7 +18,7 @@ export interface Store {
   newIterator(options?: AtSequence & StoreIteratorOptions): StoreIterator;
 }
 
-/** A read option: read the store as it was right after the change `sequence`. By default, reads see the present state. */
+/** Set `sequence` to a revision to read the store as it was at that revision. Omit it to read the present state. */
 export interface AtSequence {
   readonly sequence?: number;
 }

@@ -82,7 +82,7 @@ export function recoverLog(
   if (scan.torn !== undefined)
     report(
       `Cut a torn write off the Raft log: "${scan.torn.path}" at byte ${scan.torn.offset}, ${scan.torn.bytes} bytes ` +
-        `of batch ${scan.torn.batch}, which was never acknowledged`,
+        `of batch ${scan.torn.batch}, which looks like a write that a crash interrupted`,
     );
   return { map: scan.map, hardState: scan.hardState, last: scan.last, obsoletePaths };
 }

@@ -21,7 +21,7 @@ export class Silence {
 
   /**
    * Counts one check. `hasHeard` says whether the peer has shown a sign of life since the last check. Returns how many
-   * checks in a row have found none.
+   * checks in a row have found none. A check that comes late is not counted.
    */
   check(hasHeard: boolean): number {
     const nowMs = this.#clock.monotonicMs();

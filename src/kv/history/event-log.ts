@@ -86,8 +86,8 @@ export class EventLog {
   }
 
   /**
-   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` is the saved total size
-   * of all changes. Throws DecodeError if the row is damaged.
+   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` restores the count
+   * of bytes that clients have written since the history began. Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
