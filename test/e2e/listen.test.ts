@@ -49,6 +49,7 @@ test("a cluster forms, changes its leader, and shows the addresses where its ser
   await cluster.kill9(leader);
   await cluster.client({ timeoutMs: 20_000 }).put("still", "found");
   cluster.restart(leader);
+  await cluster.awaitCaughtUp(leader);
   const told = (await cluster.client({ timeoutMs: 20_000 }).members()).members.map(({ address }) => address);
   expect(told.sort()).toEqual(proxies.map(({ port }) => `127.0.0.1:${port}`).sort());
   // The client learns the other servers from the first one, and can connect to their addresses.

@@ -170,7 +170,12 @@ test("a member command that is mistyped or in the wrong order changes nothing, a
     ["member", "replace", `${one.address}=${address}`, `${two.address}=${address}`],
     "two places",
   );
-  await expectRefused(["member", "replace", `${one.nodeId.slice(0, 8)}=${address}`], "16 hexadecimal digits");
+  // Half an id that begins with a letter could be a name.
+  const half = one.nodeId.slice(0, 8);
+  await expectRefused(
+    ["member", "replace", `${half}=${address}`],
+    /^\d/.test(half) ? "16 hexadecimal digits" : "has no member with this id",
+  );
   await expectRefused(["member", "promote", "127.0.0.1:9"], "it is not a member");
   await expectRefused(
     ["member", "remove", one.address, "127.0.0.1:9"],
