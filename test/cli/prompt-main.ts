@@ -18,6 +18,7 @@ class SlowClient extends FakeClient {
   override async batch(given: Iterable<BatchChange>) {
     const changes = [...given];
     if (changes.some(({ key }) => Buffer.from(key as Uint8Array).toString() === "slow")) {
+      process.stdout.write("the slow batch has begun\n");
       await Bun.sleep(1000);
       throw new KVError("not-done", "Deadline", "late");
     }

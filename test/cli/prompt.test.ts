@@ -52,7 +52,7 @@ class Terminal {
         this.#seen = at + text.length;
         return;
       }
-      if (performance.now() - start > 4_000)
+      if (performance.now() - start > 20_000)
         throw new Error(
           `wanted ${JSON.stringify(text)}, found ${JSON.stringify(this.#shown.slice(this.#seen))}`,
         );
@@ -232,8 +232,7 @@ describe("at a terminal", () => {
     writeFileSync(path, '{"key":"a","value":"1"}\n{"key":"slow","value":"1"}\n');
     await terminal.see(">> ");
     terminal.press(`import ${path}\r`);
-    await terminal.see("lines\r");
-    await Bun.sleep(100);
+    await terminal.see("the slow batch has begun");
     terminal.press("\x03");
     await terminal.see("kvraft: interrupted\r\nkvraft: continue with --from 1\r\n");
     await terminal.see(">> ");

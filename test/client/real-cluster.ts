@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultHistory, defaultLimits, defaultTimings, type ServerConfig } from "../../src/config/config.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
 import type { Address } from "../../src/lib/address.ts";
 import { type KVServer, startKVServer } from "../../src/server/kv-server.ts";
+import { freePorts } from "../e2e/ports.ts";
 
 /** Three real servers that run in this process, on real sockets and disks. */
 export class RealCluster {
@@ -53,9 +53,5 @@ export class RealCluster {
 }
 
 export function freePort(): number {
-  const acceptor = new BunNet().listen("127.0.0.1", 0, () => {
-    throw new Error("nobody connects here");
-  });
-  acceptor.close();
-  return acceptor.port;
+  return freePorts(1)[0]!;
 }

@@ -44,6 +44,7 @@ async function prepared(): Promise<Cluster> {
 async function startAll(cluster: Cluster): Promise<void> {
   for (const index of cluster.ports.keys()) cluster.restart(index);
   await cluster.awaitLeader();
+  await cluster.awaitEqual();
 }
 
 function fingerprint(folder: string): string[] {
@@ -63,6 +64,7 @@ test("a member whose folder is restored again forms no quorum without the writes
   expect(await cluster.leader()).toBeUndefined();
   cluster.restart(2);
   await cluster.awaitLeader();
+  await cluster.awaitEqual();
   await cluster.kill9(2);
 
   // The first two servers acknowledge these writes.

@@ -26,8 +26,8 @@ test("SIGHUP makes a server without a terminal read its configuration again, and
     logLevel: "debug",
     limits: { requestsInFlight: 3, memtableBytes: "1MiB" },
   });
-  await hangUp("limits.requestsInFlight: 65536 → 3, logLevel: info → debug");
-  expect(cluster.logOf(0)).toContain("these settings take effect at the next start: limits.memtableBytes");
+  await hangUp("these settings take effect at the next start: limits.memtableBytes");
+  expect(cluster.logOf(0)).toContain("limits.requestsInFlight: 65536 → 3, logLevel: info → debug");
   const client = cluster.client({ timeoutMs: 1000 });
   await client.put("a", "1");
   // The server logs the end of this connection as a debug line.

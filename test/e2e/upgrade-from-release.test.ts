@@ -37,6 +37,7 @@ for (const version of programs)
     await client.put("before", "1");
     // An old server does not know what is new. The error says what to do.
     const level = levels[version]!;
+    await awaitLevel(cluster, level);
     if (level < 2) await expectTooOld(Array.fromAsync(client.scan()));
     else expect(await client.increment("before")).toBe(2n);
     const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
