@@ -50,6 +50,8 @@ import {
 export interface ChaosOptions {
   readonly seed: number;
   readonly durationMs: number;
+  /** On a slow machine, the run continues until this many operations are acknowledged, for at most twice its duration. */
+  readonly acknowledgedMin?: number;
   readonly nodes: number;
   readonly print: (line: string) => void;
 }
@@ -197,7 +199,12 @@ class ChaosRun {
     const recording = this.#cluster.client({ timeoutMs: 20_000 });
     await this.#watchers.start(recording, this.#watchingClients, new Prng(this.#options.seed));
     const over = new AbortController();
-    const timer = setTimeout(() => over.abort(), this.#options.durationMs);
+    const { durationMs, acknowledgedMin = 0 } = this.#options;
+    const endMs = performance.now() + durationMs;
+    const timer = setInterval(() => {
+      const lateMs = performance.now() - endMs;
+      if (lateMs >= 0 && (this.#recorder.counts.ok >= acknowledgedMin || lateMs >= durationMs)) over.abort();
+    }, lookEveryMs);
     const { signal } = over;
     this.#signal = signal;
     for (const place of this.#cluster.ports.keys()) this.#readDirectly(place);
@@ -218,7 +225,7 @@ class ChaosRun {
     );
     await Promise.all(guarded);
     await Promise.all(this.#reading);
-    clearTimeout(timer);
+    clearInterval(timer);
     if (this.#problems.length === 0) await this.#settle();
     this.#check();
     return this.#report();

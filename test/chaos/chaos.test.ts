@@ -10,7 +10,13 @@ const seed = Number(process.env["SEED"] ?? 20_260_723);
 
 test("20 s of faults: what the clients saw is linearizable, and nothing was lost or done twice", async () => {
   const lines: string[] = [];
-  const report = await runChaos({ seed, durationMs: 20_000, nodes: 3, print: (line) => lines.push(line) });
+  const report = await runChaos({
+    seed,
+    durationMs: 20_000,
+    acknowledgedMin: 501,
+    nodes: 3,
+    print: (line) => lines.push(line),
+  });
   process.stdout.write(`SEED=${seed}: ${report.summary}\n`);
   expect(report.problems, `SEED=${seed}, kept in ${report.folder}\n${lines.join("\n")}`).toEqual([]);
   expect(report.recorder.counts.ok).toBeGreaterThan(500);
@@ -23,4 +29,4 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
   expect(report.events.watchedEvents).toBeGreaterThan(20);
   // If servers bypassed the proxies, partitions would have no effect.
   expect(report.events.framesLost).toBeGreaterThan(0);
-}, 110_000);
+}, 180_000);

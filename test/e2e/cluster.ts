@@ -50,11 +50,13 @@ export class Cluster {
     for (const index of this.ports.keys()) this.configure(index);
   }
 
-  /** Starts all nodes, and returns when a leader answers reads. */
+  /** Starts all nodes, and returns when a leader answers reads and all nodes have its entries. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options);
     for (const server of cluster.servers) server.start();
     await cluster.awaitLeader();
+    // A majority can elect a leader while another node is still forming the cluster.
+    await cluster.awaitEqual();
     return cluster;
   }
 

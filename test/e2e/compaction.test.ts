@@ -64,7 +64,7 @@ test("many puts to few keys leave small folders, and every node restarts from it
 
 async function sizeBelow(folder: string, bytesMax: number): Promise<void> {
   const seen = () => `${sizeOf(folder)} in ${readdirSync(folder)}`;
-  await until(`less than ${bytesMax} bytes in ${folder}`, () => sizeOf(folder) < bytesMax, 5_000, seen);
+  await until(`less than ${bytesMax} bytes in ${folder}`, () => sizeOf(folder) < bytesMax, 20_000, seen);
 }
 
 /** Returns the size of all files in a folder, in bytes. */

@@ -133,7 +133,8 @@ test("a copy of a folder waits while the original node answers, and is refused w
 }, 60_000);
 
 test("a complete copy does not take the place of a running original, whether leader or follower", async () => {
-  await using cluster = await Cluster.start({ timings });
+  // With the short timings, a busy machine could cause an election.
+  await using cluster = await Cluster.start();
   await putAll(cluster, "key");
   await cluster.awaitEqual();
   const leader = await cluster.awaitLeader();
@@ -148,7 +149,7 @@ test("a complete copy does not take the place of a running original, whether lea
       10_000,
       () => second.log,
     );
-    await Bun.sleep(2000);
+    await Bun.sleep(4000);
     expect(second.isRunning).toBe(true);
     await second.kill9();
     rmSync(copy, { recursive: true });

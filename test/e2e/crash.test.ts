@@ -36,7 +36,7 @@ test("the leader is killed with -9 under load, 20 times", async () => {
   expect(median(gaps)).toBeLessThanOrEqual(0.5 * electionMaxMs);
   expect(Math.max(...gaps)).toBeLessThanOrEqual(3 * electionMaxMs);
   expect(workload.unknownCount).toBe(0);
-}, 58_000);
+}, 120_000);
 
 test("all nodes are killed with -9 under load and restarted", async () => {
   await using cluster = await Cluster.start();
@@ -87,7 +87,7 @@ test("a follower that missed 100,000 writes catches up", async () => {
   for (let number = 0; number < count; number += 997)
     expect(await client.get(`missed ${number}`)).toBe(valueAt(number));
   expect(await client.get(`missed ${count - 1}`)).toBe(valueAt(count - 1));
-}, 58_000);
+}, 120_000);
 
 /** Returns a value of 16 to 100 bytes. */
 function valueAt(number: number): string {

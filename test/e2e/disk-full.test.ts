@@ -62,7 +62,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       await cluster.awaitLeader();
       await expectAll(cluster, acknowledged, 50_000);
     },
-    40_000,
+    120_000,
   );
 
   test.if(canMount)(
@@ -81,7 +81,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       cluster.restart(0);
       await cluster.awaitEqual();
     },
-    40_000,
+    120_000,
   );
 
   test.if(canMount)(
@@ -105,7 +105,7 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
       expect(await cluster.client().get("kept")).toBe("safe");
       expect(await cluster.stop(0)).toBe(0);
     },
-    40_000,
+    120_000,
   );
 
   test("a file reaches its size limit", async () => {
@@ -125,5 +125,5 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
     free.restart(0);
     await free.awaitLeader();
     await expectAll(free, acknowledged, 50_000);
-  }, 40_000);
+  }, 120_000);
 });

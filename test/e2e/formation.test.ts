@@ -40,6 +40,7 @@ test("servers with different lists do not form a cluster, and log the reason", a
   await until("the lists are told", () =>
     /The server lists differ: 127.0.0.1:\d+ has .*give all servers the same list/.test(cluster.logOf(0)),
   );
+  await until("all servers answer", async () => (await cluster.status()).every((node) => node.reachable));
   await Bun.sleep(500);
   for (const node of await cluster.status()) expect(node.role).toBe("waiting");
   await cluster.kill9(2);

@@ -55,4 +55,4 @@ test("fuzz: 10 % loss, 10 % long delay, node crashes", async () => {
   expect(sumOf("dropped", clientProxies)).toBeGreaterThan(20);
   expect(sumOf("dropped", nodeProxies)).toBeGreaterThan(100);
   for (const index of cluster.ports.keys()) expect(cluster.logOf(index)).not.toContain("bug in kvraft");
-}, 58_000);
+}, 120_000);

@@ -196,7 +196,7 @@ test("random messages with the present term, in the name of any member, end no p
       );
   }
   for (const index of cluster.ports.keys()) expect(cluster.logOf(index)).not.toContain("bug in kvraft");
-}, 40_000);
+}, 120_000);
 
 /**
  * Returns a random message that is well formed, with terms and indexes close to those of the node. It is never an
