@@ -122,9 +122,9 @@ for (const [name, [count, number, write]] of Object.entries(bursts))
     const after = (await cluster.status())[leader]!;
     expect([after.role, after.term]).toEqual(["leader", before.term]);
     // A read waits until all writes before it are applied, so the limit is higher during a burst of puts.
-    // One wait in a hundred may be longer: it can include a garbage collection, or a pause of this test.
-    const p99Ms = waits.toSorted((a, b) => b - a)[Math.floor(waits.length / 100)];
-    expect(p99Ms).toBeLessThan(number === method.put ? 400 : 100);
+    // One wait in 200 may be longer: it can include a garbage collection, or a pause of this test.
+    const usualMs = waits.toSorted((a, b) => b - a)[Math.floor(waits.length / 200)];
+    expect(usualMs).toBeLessThan(number === method.put ? 400 : 100);
     expect(longestMs).toBeLessThan(400);
     expect(waits.length).toBeGreaterThan(number === method.put ? 0 : 5);
     for (const stranger of connected) stranger.end();
