@@ -6,7 +6,7 @@
 import { type KVClient, operations } from "../../src/client/kv-client.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { cleanUp } from "../e2e/processes.ts";
-import { medianOf } from "./data-cluster.ts";
+import { medianOf, serverCpuMs } from "./data-cluster.ts";
 import { failuresOf, loadClients, loadLeader, withCluster } from "./operations-cluster.ts";
 import { cpuMsOf } from "./processes.ts";
 import { count, median, printRows, type Row } from "./store-report.ts";
@@ -72,6 +72,7 @@ async function expiryRound(cluster: Cluster, client: KVClient, prefix: string, f
   const usual = await loadLeader(cluster, 2);
   if (Date.now() > expires) throw new Error("The keys were put too slowly; run this on a quiet machine");
   await Bun.sleep(Math.max(0, expires - Date.now() - 100));
+  const cpuMs = serverCpuMs(cluster);
   let isOver = false;
   const load = loadLeader(cluster, () => isOver);
   await Bun.sleep(200);
@@ -80,10 +81,11 @@ async function expiryRound(cluster: Cluster, client: KVClient, prefix: string, f
   const allMs = (await goneAtMs(client, `${prefix}last`)) - expires;
   isOver = true;
   const during = await load;
+  const usedMs = serverCpuMs(cluster) - cpuMs;
   if ((await client.count({ prefix })) > 0) throw new Error("Keys are left after the last one has expired");
   const startMs = Date.now();
   await client.put("one", "", { ttlMs: 200 });
-  return { allMs, usual, during, oneMs: (await goneAtMs(client, "one")) - startMs - 200 };
+  return { allMs, usedMs, usual, during, oneMs: (await goneAtMs(client, "one")) - startMs - 200 };
 }
 
 async function measureExpiry(cluster: Cluster): Promise<Row[]> {
@@ -97,11 +99,14 @@ async function measureExpiry(cluster: Cluster): Promise<Row[]> {
   const allMs = medianOf(results, (result) => result.allMs);
   const oneMs = medianOf(results, (result) => result.oneMs);
   const ratio = medianOf(results, ({ usual, during }) => during.p99Ms / usual.p99Ms);
+  const usedMs = medianOf(results, (result) => result.usedMs);
+  const puts = medianOf(results, ({ during }) => during.operations);
+  const beside = `${loadClients} clients put ${count(puts)} keys meanwhile; the servers used ${count(Math.round(usedMs))} ms`;
   const usualMs = medianOf(results, ({ usual }) => usual.p99Ms);
   return [
     {
       ...{ what: `${count(keys)} keys are gone after their time`, value: allMs, unit: "ms" },
-      ...{ beside: `${loadClients} clients put meanwhile`, aim: "at most 2 s", isMet: allMs <= 2_000 },
+      ...{ beside, aim: "at most 2 s", isMet: allMs <= 2_000 },
     },
     {
       ...{ what: "p99 of these puts", value: medianOf(results, ({ during }) => during.p99Ms), unit: "ms" },
