@@ -22,7 +22,7 @@ export function isQuorum(configuration: Configuration, has: (id: NodeId) => bool
   return isMajority(configuration.incoming, has) && isMajority(configuration.outgoing, has);
 }
 
-/** Whether an election is lost: so many voters have refused their vote that the rest cannot form a quorum. */
+/** Whether an election is lost: the voters that have not refused their vote cannot form a quorum. */
 export function isRefused(configuration: Configuration, refused: (id: NodeId) => boolean): boolean {
   return !isQuorum(configuration, (id) => !refused(id));
 }

@@ -46,7 +46,7 @@ export const noId = "0000000000000000";
 
 export type HelloRole = "peer" | "client";
 /**
- * What a connection carries. Between peers, `bulk` carries large messages and `control` urgent ones, which must not wait
+ * The kind of a connection. Between peers, `bulk` carries large messages and `control` urgent ones, which must not wait
  * behind them. `form` is used to form a cluster, or to ask which node is at an address; it is accepted whatever the
  * cluster id.
  */

@@ -12,7 +12,7 @@ import type { Age } from "../replica/freshness.ts";
  */
 export interface Source {
   readonly isOpen: boolean;
-  /** Backpressure: true while so many replies are buffered for this connection that the service should send no more. */
+  /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
   /**
    * Adjusts the memory charged to this connection for its pending requests. `bytes` is positive when a request is queued,

@@ -1,5 +1,5 @@
 /**
- * What each kind of compression saves and costs:
+ * Measures space and time for each compression:
  *
  *     [KEYS=300000] [BLOCK=4096] [ONLY=none,prefixes,zstd] bun test/bench/compression.ts
  *

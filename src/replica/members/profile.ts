@@ -1,7 +1,7 @@
 import { type ListedServer, peerAddressOf, type ServerConfig } from "../../config/config.ts";
 import { formatAddress } from "../../lib/address.ts";
 
-/** What a node publishes about itself in the list of members: its addresses, supported feature level and name. */
+/** The addresses, supported feature level and name that a node publishes in the list of members. */
 export interface Profile {
   /** `host:port` where clients find the node. */
   readonly address: string;
