@@ -44,6 +44,13 @@ async function expectContent(port: number, content: typeof inBackup | typeof inF
   }
 }
 
+/** The releases from 0.4.0 on also have a key with a lease of ten years. */
+async function expectLease(port: number, version: string): Promise<void> {
+  if (Bun.semver.order(version, "0.4.0") < 0) return;
+  const shown = await kvraft(["-e", `127.0.0.1:${port}`, "lease", "show", "00000000000000ab"]);
+  expect(shown).toMatchObject({ code: 0, stdout: expect.stringContaining("leased") });
+}
+
 function serverWith(folder: string, port: number, dataDir: string): ServerProcess {
   const path = join(folder, `${port}.yml`);
   writeFileSync(path, JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port }], dataDir }));
@@ -61,6 +68,7 @@ for (const version of readdirSync(releases))
     const server = serverWith(folder, port, dataDir);
     server.start();
     await expectContent(port, inFolder);
+    await expectLease(port, version);
     expect(await server.stop()).toBe(0);
 
     const restored = serverWith(folder, otherPort, join(folder, "restored"));
@@ -68,5 +76,6 @@ for (const version of readdirSync(releases))
     expect((await kvraft(restore)).code).toBe(0);
     restored.start();
     await expectContent(otherPort, inBackup);
+    await expectLease(otherPort, version);
     expect(await restored.stop()).toBe(0);
   });

@@ -20,7 +20,7 @@ const releases = join(import.meta.dir, "releases");
 const programs = readdirSync(releases).filter((version) => existsSync(programOf(version)));
 
 /** The level of each release. */
-const levels: Record<string, number> = { "0.2.0": 1, "0.3.0": 2 };
+const levels: Record<string, number> = { "0.2.0": 1, "0.3.0": 2, "0.4.0": 3 };
 
 test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
 
@@ -44,10 +44,12 @@ for (const version of programs)
 
     for (const [index, server] of cluster.servers.entries()) {
       await awaitLevel(cluster, level);
-      await expectTooOld(client.put("early", "1", { ttlMs: 1000 }));
-      await expectTooOld(client.lock("early"));
-      await expectTooOld(client.leases.renew("00000000000000ab"));
-      if (index === 0) await expectTooOld(Array.fromAsync(client.leases.list()));
+      if (level < 3) {
+        await expectTooOld(client.put("early", "1", { ttlMs: 1000 }));
+        await expectTooOld(client.lock("early"));
+        await expectTooOld(client.leases.renew("00000000000000ab"));
+        if (index === 0) await expectTooOld(Array.fromAsync(client.leases.list()));
+      }
       expect(await cluster.stop(index)).toBe(0);
       server.binary = binary;
       server.start();
