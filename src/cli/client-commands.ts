@@ -1,4 +1,5 @@
 import type { Command } from "./context.ts";
+import { healthCommand } from "./health.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
@@ -57,6 +58,7 @@ export const lifetimeCommands: readonly Command[] = [
 /** The commands that show and change the cluster. */
 export const clusterCommands: readonly Command[] = [
   statusCommand,
+  healthCommand,
   memberListCommand,
   memberAddCommand,
   memberPromoteCommand,

@@ -6,18 +6,14 @@ export interface Step {
 }
 
 /**
- * Returns the fenced `console` blocks of a Markdown text that follow the comment `<!-- test -->`. A line that starts
- * with `$ ` is a command, and a line that starts with `> ` continues it. All other lines are its output.
+ * Returns all fenced `console` blocks of a Markdown text. A line that starts with `$ ` is a command,
+ * and a line that starts with `> ` continues it. All other lines are its output.
  */
 export function consoleBlocks(markdown: string): Step[][] {
   const blocks: Step[][] = [];
   const lines = markdown.split("\n");
   for (let at = 0; at < lines.length; at++) {
-    if (lines[at]!.trim() !== "<!-- test -->") continue;
-    do at++;
-    while (at < lines.length && lines[at]!.trim() === "");
-    if (lines[at]?.trim() !== "```console")
-      throw new Error(`Line ${at + 1}: after <!-- test --> a block of \`\`\`console is wanted`);
+    if (lines[at]!.trim() !== "```console") continue;
     const block: { command: string; expected: string[]; line: number }[] = [];
     for (at++; at < lines.length && lines[at]!.trim() !== "```"; at++) {
       const line = lines[at]!;

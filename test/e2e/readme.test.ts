@@ -1,27 +1,24 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import {
-  cpSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { cpSync, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { Glob } from "bun";
 import { binary, cleanEnvironment } from "./binary.ts";
 import { consoleBlocks, isExpected, type Step } from "./console-blocks.ts";
 import { isPortFree } from "./ports.ts";
 import { cleanUp, temporaryFolder, track } from "./processes.ts";
+import { until } from "./wait.ts";
 
-// Goal: the commands in the README and in docs/ work and print what the pages show. The test runs the marked console
-// blocks in order, in one shell and in a copy of the repository, with the binary in the PATH.
+// Goal: the commands in the README and in docs/ work and print what the pages show. The test runs all console
+// blocks of a page in order. Each page has its own shell and its own folder, with the binary in the PATH.
 
 afterAll(cleanUp);
 
 const root = join(import.meta.dir, "../..");
-const notCopied = new Set(["node_modules", ".git", "dist", "data"]);
+const copied = ["config", "ops", "LICENSE"].filter((name) => existsSync(join(root, name)));
+
+/** Starts a program in a network of its own, where the ports of the pages are always free. */
+const inOwnNetwork = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
+const hasOwnNetwork = Bun.which("unshare") !== null && Bun.spawnSync([...inOwnNetwork, "true"]).success;
 
 /** A shell that runs one command after the other. At its end, all processes that it started end, too. */
 class Shell {
@@ -33,7 +30,7 @@ class Shell {
   constructor(folder: string, path: string) {
     this.#folder = folder;
     this.#child = track(
-      Bun.spawn(["bash", "--norc"], {
+      Bun.spawn([...(hasOwnNetwork ? inOwnNetwork : []), "bash", "--norc"], {
         cwd: folder,
         stdin: "pipe",
         stdout: "pipe",
@@ -64,14 +61,19 @@ class Shell {
   }
 }
 
-/** The pages with commands. Each one continues the shell of the page before. */
-const pages = ["README.md", "docs/command-line.md", "docs/watch.md", "docs/locks.md", "docs/operations.md"];
+const pages = ["README*.md", "docs/*.md"].flatMap((place) => [...new Glob(place).scanSync(root)].sort());
+const textOf = (page: string) => readFileSync(join(root, page), "utf8");
+
+/** These steps run first on a page that has the comment `<!-- on a cluster -->`. */
+const clusterStart: readonly Step[] = [
+  ...[1, 2, 3].map((number) => `kvraft server config/server${number}.yml 2> server${number}.txt &`),
+  "kvraft health --wait 30s > health.txt || cat health.txt",
+].map((command) => ({ command, expected: [], line: 0 }));
 
 async function runBlocks(blocks: readonly (readonly Step[])[]): Promise<void> {
   const folder = join(temporaryFolder(), "kvraft");
   const path = join(folder, ".path");
-  for (const name of readdirSync(root))
-    if (!notCopied.has(name)) cpSync(join(root, name), join(folder, name), { recursive: true });
+  for (const name of copied) cpSync(join(root, name), join(folder, name), { recursive: true });
   mkdirSync(path);
   symlinkSync(binary, join(path, "kvraft"));
   const shell = new Shell(folder, path);
@@ -88,17 +90,19 @@ async function runBlocks(blocks: readonly (readonly Step[])[]): Promise<void> {
   expect(wrong.join("\n\n")).toBe("");
 }
 
-test("the commands in README.md and docs/ print what the pages show", async () => {
-  const blocks = pages.flatMap((page) => {
-    const found = consoleBlocks(readFileSync(join(root, page), "utf8"));
-    expect([page, found.length > 0]).toEqual([page, true]);
-    return found;
-  });
-  // These ports are in config/server1.yml to server3.yml, and in the files that the README makes.
-  const taken = [5001, 5002, 5003, 5004, 5011].filter((port) => !isPortFree(port));
-  expect(taken, "ports that another process listens on; stop it first").toEqual([]);
-  await runBlocks(blocks);
-}, 58_000);
+test.each(pages.filter((page) => consoleBlocks(textOf(page)).length > 0))(
+  "the commands in %s print what the page shows",
+  async (page) => {
+    const ports = [5001, 5002, 5003, 5004, 5011];
+    await until(
+      `that no process listens on ${ports.join(", ")}`,
+      () => hasOwnNetwork || ports.every(isPortFree),
+    );
+    const text = textOf(page);
+    await runBlocks([text.includes("<!-- on a cluster -->") ? clusterStart : [], ...consoleBlocks(text)]);
+  },
+  110_000,
+);
 
 test("every link between the pages leads to a file", () => {
   const places = ["*.md", "docs/*.md", "src/**/*.md", "test/**/*.md"];
@@ -114,18 +118,17 @@ test("every link between the pages leads to a file", () => {
 });
 
 describe("console blocks", () => {
-  const blockOf = (text: string) => consoleBlocks(`<!-- test -->\n\`\`\`console\n${text}\n\`\`\`\n`);
+  const blockOf = (text: string) => consoleBlocks(`\`\`\`console\n${text}\n\`\`\`\n`);
 
-  test("only marked blocks are found, with their commands and output", () => {
-    expect(consoleBlocks("```console\n$ rm -rf /\n```\n")).toEqual([]);
+  test("only console blocks are found, with their commands and output", () => {
+    expect(consoleBlocks("```sh\n$ rm -rf /\n```\n")).toEqual([]);
     expect(blockOf("$ a\nb\n\nc\n$ d \\\n> e\nf")).toEqual([
       [
-        { command: "a", expected: ["b", "", "c"], line: 3 },
-        { command: "d \\\ne", expected: ["f"], line: 7 },
+        { command: "a", expected: ["b", "", "c"], line: 2 },
+        { command: "d \\\ne", expected: ["f"], line: 6 },
       ],
     ]);
-    expect(() => consoleBlocks("<!-- test -->\ntext\n")).toThrow("Line 2: ");
-    expect(() => blockOf("b")).toThrow("Line 3: ");
+    expect(() => blockOf("b")).toThrow("Line 2: ");
   });
 
   test("only ... matches any text", () => {
@@ -149,6 +152,6 @@ describe("console blocks", () => {
         (error) => String(error),
       );
     expect(await run("$ x=1\n$ echo $x; kvraft put a b c 2> /dev/null || echo $?\n1\n2")).toBe("as said");
-    expect(await run("$ echo 1\n2")).toContain("line 3: $ echo 1");
+    expect(await run("$ echo 1\n2")).toContain("line 2: $ echo 1");
   }, 20_000);
 });
