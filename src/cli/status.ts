@@ -1,6 +1,7 @@
 import type { NodeStatus } from "../client/kv-client.ts";
 import { alignColumns, cellOf } from "./columns.ts";
 import type { Command } from "./context.ts";
+import { counterTable } from "./counter-table.ts";
 import { exitStatus } from "./exit-status.ts";
 import { jsonLine, roundedSize } from "./output.ts";
 import { withClient } from "./with-client.ts";
@@ -11,7 +12,7 @@ export const statusCommand: Command = {
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
-  flags: [],
+  flags: [{ name: "debug", summary: "show how well each server batches its work" }],
   details: [
     "Prints a table with one line for each server. An unknown value is shown as -. The columns:",
     "",
@@ -40,7 +41,9 @@ export const statusCommand: Command = {
       context.stdout.write(
         call.settings.format === "json"
           ? jsonLine({ leader: leaderOf(nodes)?.address ?? null, nodes })
-          : statusTable(nodes, context.stdout.isTerminal),
+          : call.flags.has("debug")
+            ? counterTable(nodes)
+            : statusTable(nodes, context.stdout.isTerminal),
       );
       return statusOf(nodes);
     }),

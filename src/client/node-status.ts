@@ -20,6 +20,22 @@ export interface FollowerStatus {
   readonly lag?: number;
 }
 
+/** Totals since the start of a server. They show how well the server batches its work. */
+export interface NodeCounters {
+  /** Turns of the event loop in which the server has run Raft. */
+  readonly turns?: number;
+  /** Synced writes of the Raft log, and the entries in them. */
+  readonly logWrites?: number;
+  readonly logEntries?: number;
+  /** AppendEntries messages, to all followers together. */
+  readonly appends?: number;
+  /** Writes to the sockets of clients and peers, and the bytes in them. */
+  readonly socketWrites?: number;
+  readonly socketBytes?: number;
+  /** The part of `socketWrites` that went to peers. */
+  readonly peerSocketWrites?: number;
+}
+
 /** The status of one node as the node itself reports it, or the reason why there is no report. */
 export interface NodeStatus {
   /** The address (`host:port`) at which the client asked for the status. */
@@ -72,6 +88,9 @@ export interface NodeStatus {
   readonly logBytes?: number;
   /** The number of open watches on this node. */
   readonly watches?: number;
+  readonly counters?: NodeCounters;
+  /** One sentence for each stall of this node, and for an exceeded quota. Absent when there is no such problem. */
+  readonly problems?: readonly string[];
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;
 }
@@ -93,6 +112,15 @@ const numberKeys = [
   "logBytes",
   "watches",
 ] as const;
+const counterKeys = [
+  "turns",
+  "logWrites",
+  "logEntries",
+  "appends",
+  "socketWrites",
+  "socketBytes",
+  "peerSocketWrites",
+] as const;
 const followerTextKeys = ["nodeId", "address", "name", "role", "state"] as const;
 const followerNumberKeys = ["match", "lag"] as const;
 
@@ -103,10 +131,15 @@ const followerNumberKeys = ["match", "lag"] as const;
 export function nodeStatusOf(address: string, json: string): NodeStatus {
   const fields = fieldsOf(JSON.parse(json));
   const followers = fields.get("followers");
+  const problems = fields.get("problems");
   return {
     ...textsOf(fields, textKeys),
     ...numbersOf(fields, numberKeys),
     ...(Array.isArray(followers) ? { followers: followers.map(followerOf) } : {}),
+    ...(fields.has("counters") ? { counters: numbersOf(fieldsOf(fields.get("counters")), counterKeys) } : {}),
+    ...(Array.isArray(problems)
+      ? { problems: problems.filter((text) => typeof text === "string").map(printable) }
+      : {}),
     address,
     reachable: true,
   };

@@ -18,6 +18,7 @@ import type {
 } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import { entryOverheadBytes } from "../raftlog/records.ts";
+import { DriverMeter } from "./driver-meter.ts";
 import type { LogCompaction } from "./log-compaction.ts";
 
 /** The callbacks of `Driver`. `turnBegins` and `turnEnds` may call back into the driver, for example to propose commands. */
@@ -114,6 +115,7 @@ const fewEntriesMax = 200;
  * here creates a promise or a closure for each request.
  */
 export class Driver {
+  readonly meter: DriverMeter;
   readonly #options: DriverOptions;
   readonly #owner: DriverOwner;
   readonly #raft: Raft;
@@ -174,6 +176,7 @@ export class Driver {
     this.#options = options;
     this.#owner = owner;
     this.#raft = options.raft;
+    this.meter = new DriverMeter(options.clock, options.raft);
     this.#appliedIndex = options.store.applied.index;
     this.#appliedTerm = options.store.applied.term;
     this.#sealedIndex = this.#appliedIndex;
@@ -330,7 +333,10 @@ export class Driver {
       this.#checkConfiguration();
       this.#sendMessages();
       this.#startWrite();
+      const appliedIndex = this.#appliedIndex;
+      this.meter.applyBegins();
       if (!this.#applyCommitted()) this.schedule();
+      if (this.#appliedIndex !== appliedIndex) this.meter.applyEnded();
       this.#answerReads();
       this.#owner.turnEnds();
     });
@@ -343,7 +349,9 @@ export class Driver {
   #onTimer(): void {
     if (this.#isStopped) return;
     const { clock, tickMs } = this.#options;
-    const passedTicks = Math.floor((clock.monotonicMs() - this.#tickedAtMs) / tickMs);
+    const passedMs = clock.monotonicMs() - this.#tickedAtMs;
+    this.meter.loopDelay.add(Math.max(0, passedMs - tickMs));
+    const passedTicks = Math.floor(passedMs / tickMs);
     if (passedTicks > 2) {
       this.#raft.overslept(passedTicks);
       clock.soon(() => clock.soon(() => this.#tick()));
@@ -381,6 +389,7 @@ export class Driver {
     const wasReported = this.#heldUpTicks * tickMs >= hangReportMs;
     this.#heldUpTicks = isHeldUp ? this.#heldUpTicks + 1 : 0;
     const heldUpMs = this.#heldUpTicks * tickMs;
+    this.meter.storeHeldUpMs = heldUpMs;
     if (wasReported !== heldUpMs >= hangReportMs)
       if (wasReported) this.#owner.storeRecovered();
       else this.#owner.storeStalled(heldUpMs);
@@ -446,6 +455,7 @@ export class Driver {
   #startWrite(): void {
     const write = this.#raft.takeWrite();
     if (write === undefined) return;
+    this.meter.writeBegins(write.entries);
     this.#options.persister.saveRaftState(write, (error) => this.#wrote(write, error));
   }
 
@@ -456,6 +466,7 @@ export class Driver {
   #wrote(write: Write, error: Error | undefined): void {
     if (this.#isStopped) return;
     if (error !== undefined) return this.#fail(error);
+    this.meter.writeEnded();
     this.#guard(() => this.#raft.wrote(write.id));
     this.schedule();
   }

@@ -405,9 +405,12 @@ export class Replica {
   }
 
   #send(message: Message): boolean {
+    if (message.kind === "append-entries") this.driver.meter.appends++;
     if (this.peers.send(message)) return true;
     const bootId = this.peers.isConnected(message) ? undefined : this.boots.admittedBoot(message.to);
-    return bootId !== undefined && this.#options.accepted.sendBack(message, bootId);
+    if (bootId !== undefined && this.#options.accepted.sendBack(message, bootId)) return true;
+    this.driver.meter.failedSends++;
+    return false;
   }
 
   /** Sends a message that `maySend` has delayed. If its term has ended meanwhile, the receiver ignores the message. */

@@ -5,6 +5,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import type { HeldBytes } from "./held-bytes.ts";
 import type { ReadTurns } from "./read-turns.ts";
+import type { Traffic } from "./traffic.ts";
 import {
   backlogBytesMax,
   closeGraceMs,
@@ -86,6 +87,8 @@ export interface LinkOptions {
  * loop, and nothing while too many requests have no answer.
  */
 export class ByteLink implements SocketHandler {
+  /** While this is set, the link counts its bytes there. */
+  traffic: Traffic | undefined = undefined;
   /** `host:port` of the peer. */
   readonly remote: string;
   readonly #clock: Clock;
@@ -354,6 +357,7 @@ export class ByteLink implements SocketHandler {
 
   /** The socket calls this with received bytes. Passes them to the owner, or buffers them if reading is postponed. */
   data(bytes: Bytes): void {
+    if (this.traffic !== undefined) this.traffic.receivedBytes += bytes.length;
     if (this.#options.side === "accepted") this.#hasHeard = true;
     // While closing, discard input. Input left unread in the socket would cause a TCP reset, which loses queued output.
     if (this.#state !== "open") return;
@@ -495,6 +499,7 @@ export class ByteLink implements SocketHandler {
       }
       this.#sent += count;
       this.#takenBytes += count;
+      this.traffic?.sent(count);
       if (this.#sent < this.#sending.length) {
         this.#isBlocked = true;
         this.#count();

@@ -5,6 +5,7 @@ import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import type { Histogram } from "../lib/histogram.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import type { Connection, ConnectionOwner } from "./connection.ts";
 import { type DialOutcome, dial } from "./dial.ts";
@@ -20,6 +21,7 @@ import {
   PendingCalls,
 } from "./pending-calls.ts";
 import { Silence } from "./silence.ts";
+import type { Traffic } from "./traffic.ts";
 import {
   backOffMaxMs,
   backOffMinMs,
@@ -190,6 +192,13 @@ export class ClientEnd {
     if (!this.isReady) return;
     this.#checkLater();
     this.#connection!.ping();
+  }
+
+  /** Makes the present connection count its bytes, and measure the round trips of its pings. */
+  measure(traffic: Traffic, roundTrips: Histogram | undefined): void {
+    if (this.#connection === undefined) return;
+    this.#connection.link.traffic = traffic;
+    this.#connection.roundTrips = roundTrips;
   }
 
   /** Starts to connect, unless there is a connection or a running dial. `onConnected` or `onDialFailed` gets the outcome. */

@@ -3,6 +3,7 @@ import type { Socket } from "../env/net.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
+import type { Histogram } from "../lib/histogram.ts";
 import { ByteLink, type Closing, endedByPeer, type LinkOptions, type LinkOwner } from "./byte-link.ts";
 import { beginFrame, endFrame, type Frame, type FrameKind, FrameParser, frameKind } from "./frame.ts";
 import type { Hello } from "./hello.ts";
@@ -46,6 +47,10 @@ export class Connection<Context = unknown> implements LinkOwner {
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
 
+  /** While this is set, the connection adds the time from a ping to its pong there. */
+  roundTrips: Histogram | undefined = undefined;
+  /** The oldest ping without a pong, if the connection measures round trips. */
+  #timedPing: { readonly number: number; readonly atMs: number } | undefined = undefined;
   readonly #clock: Clock;
   readonly #parser = new FrameParser(helloBytesMax);
   #isEstablished = false;
@@ -189,10 +194,16 @@ export class Connection<Context = unknown> implements LinkOwner {
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
     this.#pingNumber = (this.#pingNumber + 1) >>> 0;
+    if (this.roundTrips !== undefined)
+      this.#timedPing ??= { number: this.#pingNumber, atMs: this.#clock.monotonicMs() };
     this.#sendNow(frameKind.ping, this.#pingNumber);
   }
 
   #ponged(number: number): void {
+    if (this.#timedPing !== undefined && number >= this.#timedPing.number) {
+      this.roundTrips?.add(this.#clock.monotonicMs() - this.#timedPing.atMs);
+      this.#timedPing = undefined;
+    }
     this.link.heard();
     // Only a pong for the latest ping clears `#isSilent`. An older pong may have been sent before the peer stopped
     // responding.

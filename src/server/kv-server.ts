@@ -325,6 +325,7 @@ export class KVServer {
     const problem = hello.role === "peer" && this.#admit(connection, hello, bootId, isMember);
     if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
     const { purpose, address, clientAddress = address, level = 1 } = hello;
+    connection.link.traffic = isPeer ? this.#node?.replica.peers.traffic : this.#node?.clientTraffic;
     connection.context = { purpose, peer, bootId, address, clientAddress, level, isDirty: false };
     if (peer !== undefined && hello.start !== undefined) {
       this.#acceptedPeers.add(peer, bootId, hello.purpose, connection);

@@ -10,6 +10,7 @@ import {
 } from "../replica/replica.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
+import { Traffic } from "../rpc/traffic.ts";
 import { ClientRequests } from "../service/client-requests.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
 import { DirtyConnections } from "../service/dirty-connections.ts";
@@ -20,7 +21,7 @@ import { Replies } from "../service/replies.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
 import { OwnAddress } from "./own-address.ts";
-import { statusOf } from "./status-report.ts";
+import { countersOf, statusOf } from "./status-report.ts";
 
 /** Milliseconds between two checks of the deadlines of requests. */
 const expireEveryMs = 50;
@@ -44,6 +45,8 @@ export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted
 export class Node {
   readonly replica: Replica;
   readonly service: KvService;
+  /** The bytes on all connections with clients. */
+  readonly clientTraffic = new Traffic();
   readonly #options: NodeOptions;
   readonly #requests: ClientRequests;
   readonly #memberRequests: MemberRequests;
@@ -202,6 +205,7 @@ export class Node {
     return {
       ...statusOf(ownProfile(config, level), replica),
       watches: this.service.watches.count,
+      counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.#memberRequests.followers() } : {}),
     };
   }

@@ -1,5 +1,6 @@
 import type { Profile } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
+import type { Traffic } from "../rpc/traffic.ts";
 
 /** Returns the state of each part of a member, for `kvraft status`. */
 export function statusOf(
@@ -28,5 +29,16 @@ export function statusOf(
     wallTimeMs: time.wallMs,
     memberCount: members.inForce.list.length,
     leader: replica.leaderAddress,
+  };
+}
+
+/** Returns the counters that show how well a member batches its work, for `kvraft status --debug`. */
+export function countersOf({ driver, peers }: Replica, clients: Traffic): Record<string, number> {
+  const { turns, logWrites, logEntries, appends } = driver.meter;
+  return {
+    ...{ turns, logWrites, logEntries, appends },
+    socketWrites: clients.writes + peers.traffic.writes,
+    socketBytes: clients.sentBytes + peers.traffic.sentBytes,
+    peerSocketWrites: peers.traffic.writes,
   };
 }

@@ -3,11 +3,13 @@ import type { Net } from "../../env/net.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";
+import { Histogram } from "../../lib/histogram.ts";
 import type { Chance, Message, NodeId } from "../../raft/types.ts";
 import { ClientEnd, type DialFailure } from "../../rpc/client-end.ts";
 import type { Frame } from "../../rpc/frame.ts";
 import { type HelloReply, makeHello, type ProcessStart } from "../../rpc/hello.ts";
 import type { CallFailure, CallResult, PendingCall } from "../../rpc/pending-calls.ts";
+import type { Traffic } from "../../rpc/traffic.ts";
 import { titleOf } from "../members/profile.ts";
 import { ExitDetector } from "./exit-detector.ts";
 import { encodeMessage, methodOf, type PeerPurpose, purposeOf } from "./raft-messages.ts";
@@ -84,6 +86,9 @@ export interface PeerOptions {
 export class Peer {
   /** `host:port` of the peer. */
   readonly address: string;
+  /** The round trips of the pings on the control connection. */
+  readonly roundTrips = new Histogram();
+  readonly #traffic: Traffic;
   readonly #nodeId: NodeId;
   readonly #name: string;
   readonly #options: PeerOptions;
@@ -97,8 +102,9 @@ export class Peer {
   #told = "";
 
   /** `name` is the peer's configured name, for log lines. */
-  constructor(options: PeerOptions, nodeId: NodeId, address: string, name?: string) {
+  constructor(options: PeerOptions, traffic: Traffic, nodeId: NodeId, address: string, name?: string) {
     this.address = address;
+    this.#traffic = traffic;
     const parsed = parseAddress(address);
     assert(parsed !== undefined, "the address of a member can be parsed");
     this.#nodeId = nodeId;
@@ -208,6 +214,7 @@ export class Peer {
   }
 
   #connected(purpose: PeerPurpose, reply: HelloReply): void {
+    this.#ends[purpose].measure(this.#traffic, purpose === "control" ? this.roundTrips : undefined);
     const isGone = purpose === "control" && this.#exitDetector.hasExited({ kind: "answer", reply });
     if (reply.nodeId === this.#nodeId) {
       this.#boots[purpose] = reply.bootId;

@@ -1,6 +1,7 @@
 import type { ByteWriter } from "../../lib/codec.ts";
 import type { Message, NodeId } from "../../raft/types.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
+import { Traffic } from "../../rpc/traffic.ts";
 import { notConnected, Peer, type PeerOptions } from "./peer.ts";
 
 /** The options shared by all peers, and the initial list of peers. `Peers.update` replaces that list. */
@@ -21,6 +22,8 @@ export interface PeerAddress {
  * sends its Raft messages on them. Each peer dials its own pair of connections for the opposite direction.
  */
 export class Peers {
+  /** The bytes on all connections with peers. */
+  readonly traffic = new Traffic();
   readonly #options: PeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
   /** One promise for each former peer whose connections are still being closed. */
@@ -30,6 +33,10 @@ export class Peers {
   constructor(options: PeersOptions) {
     this.#options = options;
     this.update(options.peers);
+  }
+
+  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isMet" | "roundTrips">> {
+    return this.#peers;
   }
 
   /**
@@ -43,7 +50,8 @@ export class Peers {
     for (const [nodeId, peer] of [...this.#peers])
       if (byId.get(nodeId)?.address !== peer.address) this.#drop(nodeId, peer);
     for (const [nodeId, { address, name }] of byId)
-      if (!this.#peers.has(nodeId)) this.#peers.set(nodeId, new Peer(this.#options, nodeId, address, name));
+      if (!this.#peers.has(nodeId))
+        this.#peers.set(nodeId, new Peer(this.#options, this.traffic, nodeId, address, name));
   }
 
   /**
