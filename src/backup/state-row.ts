@@ -8,11 +8,13 @@ import {
   leasePrefix,
   metaKey,
   sessionPrefix,
+  signingKeysKey,
   userKey,
+  usersPrefix,
 } from "../kv/keys.ts";
 import type { LiveRow } from "../leveldb/install/row-chunk.ts";
 import { decodeRecord, type KeyRecord, withLifetime } from "../leveldb/record.ts";
-import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes, equalBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /** A row of the replicated state. The first byte of its key says what the row contains (kv/keys.ts). */
@@ -29,11 +31,12 @@ const leftOut: ReadonlySet<number | undefined> = new Set([
   bootsKey[0],
   eventPrefix,
 ]);
-/** Key prefixes of the internal rows that a backup copies unchanged: lease attachments, leases, and the expiry index. */
+/** Prefixes of the internal rows that a backup copies unchanged: lease attachments, leases, the expiry index, users. */
 export const otherPrefixes: ReadonlySet<number | undefined> = new Set([
   attachedPrefix,
   leasePrefix,
   expiryPrefix,
+  usersPrefix,
 ]);
 export const userByte = userKey(emptyBytes)[0]!;
 
@@ -45,8 +48,8 @@ export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
 }
 
 /**
- * Classifies a store row for a backup. User keys, the meta record and the lease and expiry rows ("other") are saved. Rows
- * that matter only to the old cluster are left out: members, client sessions, server starts and history events.
+ * Classifies a store row for a backup. Clients' keys, the meta record and the rows of leases, expiry and users ("other") are
+ * saved. Rows that matter only to the old cluster are left out: members, sessions, server starts, events and signing keys.
  *
  * Throws FORMAT for an unknown key prefix, so that a backup never drops data silently.
  */
@@ -54,6 +57,7 @@ export function kindOfRow({ key }: StateRow): "user" | "meta" | "other" | "left 
   const [first] = key;
   if (first === userByte) return "user";
   if (first === metaKey[0]) return "meta";
+  if (equalBytes(key, signingKeysKey)) return "left out";
   if (otherPrefixes.has(first)) return "other";
   if (leftOut.has(first)) return "left out";
   throw new KvraftError(

@@ -69,6 +69,8 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrLeaseLimit:
     `there would be more than ${leasesMax} leases, more than ${leaseKeysMax} keys with one lease, or too many bytes of ` +
     "keys with leases; revoke leases, or give the keys a time to live instead",
+  ErrPermissionLost: "the user has lost the permission while the call was under way",
+  ErrUsers: "users or roles cannot be changed like this",
   ErrTooMuch:
     `it visits more than ${visitedKeysMax} keys, or reads, changes or returns too many bytes; ` +
     "divide it into smaller parts",

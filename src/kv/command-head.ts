@@ -14,9 +14,9 @@ import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
 /** Identifies the user who sent a command, and the version of the permissions against which the leader checked it. */
 export interface Author {
-  /** The user's numeric id. Always 0 for now, because user accounts are not implemented. */
+  /** The user's numeric id. 0 for an anonymous client. */
   readonly principal: number;
-  /** How many times the password or the roles of the user have changed. */
+  /** The generation of the user at the login: see users/login.ts. */
   readonly userGeneration: number;
   /** The revision of the permissions that the leader has used to check the command. */
   readonly permissionRevision: number;

@@ -31,8 +31,11 @@ import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
 import { decodeRenewals, encodeRenew, type Renewal, RenewCommand } from "./commands/renew.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
+import { UsersCommand } from "./commands/users.ts";
 import { testLevel } from "./level.ts";
 import { checkTransaction, usesLifetimes } from "./transaction/transaction.ts";
+import { clusterLogin } from "./users/login.ts";
+import { decodeUserChange, encodeUserChange, type UserChange } from "./users/user-change.ts";
 
 export type Command =
   | PutCommand
@@ -44,6 +47,7 @@ export type Command =
   | CompactCommand
   | RenewCommand
   | ExpireCommand
+  | UsersCommand
   | TestCommand;
 
 /**
@@ -69,6 +73,7 @@ const typeNumbers: Record<EncodedType, number> = {
   "timed-transaction": 8,
   renew: 9,
   expire: 10,
+  users: 11,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -85,6 +90,7 @@ const typeLevels: Record<EncodedType, number> = {
   "timed-transaction": 3,
   renew: 3,
   expire: 3,
+  users: 4,
 };
 
 /** `typeLevels`, indexed by a command's type byte. A type that this build does not know has the level Infinity. */
@@ -126,6 +132,8 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
       return encodeRenew(writer, command);
     case "expire":
       return encodeExpire(writer, command);
+    case "users":
+      return encodeUserChange(writer, command.change);
     case "test":
       return;
     default:
@@ -147,7 +155,21 @@ export function levelCommand(level: number): Bytes {
  */
 export function compactCommand(revision: number, timeMs: number): Bytes {
   const writer = new ByteWriter(40);
-  encodeCommand(writer, { type: "compact", timeMs, session: undefined, ...nobody, revision });
+  encodeCommand(writer, {
+    type: "compact",
+    timeMs,
+    session: undefined,
+    ...nobody,
+    ...clusterLogin,
+    revision,
+  });
+  return writer.take();
+}
+
+/** Returns an encoded command, outside of a session, that changes users or roles. */
+export function usersCommand(change: UserChange): Bytes {
+  const writer = new ByteWriter();
+  encodeCommand(writer, { type: "users", timeMs: 0, session: undefined, ...nobody, change });
   return writer.take();
 }
 
@@ -221,6 +243,8 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
       return new RenewCommand(reader);
     case "expire":
       return new ExpireCommand(reader);
+    case "users":
+      return new UsersCommand(reader);
     case "test":
       return new TestCommand(reader);
     default:
@@ -250,6 +274,9 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
       return;
     case "expire":
       return checkExpire(reader);
+    case "users":
+      decodeUserChange(reader);
+      return;
     case "test":
       return;
     default:

@@ -6,9 +6,8 @@
  *     b  boots: the starts of the members' processes       m  meta: level, revision, clock and hash of the state
  *     c  configuration: the list of the members            s  sessions of clients
  *     e  events: which keys have changed                   t  times at which keys may expire
- *     k  keys of clients                                   x  local
- *
- * A later version will use `u` for users.
+ *     k  keys of clients                                   u  users, roles and the keys that sign tokens
+ *                                                          x  local
  */
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -20,6 +19,8 @@ export const leasePrefix = 0x6c;
 export const attachedPrefix = 0x61;
 /** The first byte of the keys of the expiry index: see expiry/expiry-index.ts. */
 export const expiryPrefix = 0x74;
+/** The first byte of the keys of users and roles: see users/user-rows.ts. */
+export const usersPrefix = 0x75;
 const userByte = 0x6b;
 const sessionByte = 0x73;
 
@@ -27,6 +28,8 @@ export const bootsKey: Bytes = toUtf8("b");
 export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
+/** The row of the keys that sign tokens. It is the last replicated row, so a snapshot for a client can end before it. */
+export const signingKeysKey: Bytes = toUtf8("us");
 /** The prefix of store keys that are private to this node and not replicated. They sort after all replicated keys. */
 export const localPrefix: Bytes = toUtf8("x");
 

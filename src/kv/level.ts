@@ -4,13 +4,16 @@ import { KvraftError } from "../lib/error.ts";
  * The highest level that this build supports. The level of a cluster is a number that only rises. It says which commands and
  * formats the log and the state may contain: see DESIGN.md.
  */
-export const supportedLevel: number = 3;
+export const supportedLevel: number = 4;
 
 /** From this level on the state has a history: events, and old values of the keys. */
 export const historyLevel = 2;
 
 /** From this level on the state has leases, and keys may have a lease or a time to live. */
 export const leaseLevel = 3;
+
+/** From this level on the state has users and roles. */
+export const usersLevel = 4;
 
 /** The level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: number = supportedLevel + 1;

@@ -26,6 +26,10 @@
  * - `ErrNoLease`        the lease has expired, was revoked, or never existed; nothing was changed
  * - `ErrLeaseExists`    a lease with this id exists already; nothing was changed
  * - `ErrLeaseLimit`     there would be too many leases, or too many keys with a lease; nothing was changed
+ * - `ErrUnauthenticated` the request has no valid login, or the credential of a login is wrong; nothing was appended
+ * - `ErrPermission`     the user may not make this request; nothing was appended
+ * - `ErrPermissionLost` the user lost the permission while the command was under way; nothing was changed
+ * - `ErrUsers`          users or roles cannot be changed like this, and the payload says why; nothing was changed
  */
 export const statuses = [
   "OK",
@@ -52,6 +56,10 @@ export const statuses = [
   "ErrNoLease",
   "ErrLeaseExists",
   "ErrLeaseLimit",
+  "ErrUnauthenticated",
+  "ErrPermission",
+  "ErrPermissionLost",
+  "ErrUsers",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -82,6 +90,10 @@ const decided = {
   ErrNoLease: true,
   ErrLeaseExists: true,
   ErrLeaseLimit: true,
+  ErrUnauthenticated: false,
+  ErrPermission: false,
+  ErrPermissionLost: true,
+  ErrUsers: true,
 } as const satisfies Record<Status, boolean>;
 
 export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends true ? Each : never }[Status];

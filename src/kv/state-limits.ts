@@ -80,3 +80,17 @@ export const renewalsMax = 1024;
 export const expireCountMax = 4096;
 /** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */
 export const expireBytesMax = 4 * 1024 * 1024;
+/** At most this many users exist. Deleting a role that all of them have rewrites their rows in one turn. */
+export const usersMax = 4096;
+/** At most this many roles exist. Every replica holds them in memory. */
+export const rolesMax = 4096;
+/** Users and roles stop growing at this many bytes, so that their list fits into one reply. */
+export const userBytesMax = 1024 * 1024;
+/** A user has at most this many roles. The permissions of all of them are sorted in one turn of the event loop. */
+export const userRolesMax = 32;
+/** A role has at most this many permissions. Each change of the role writes all of them. */
+export const rolePermissionsMax = 256;
+/** The maximum length of a key in a permission, in bytes. Each request is compared with such keys. */
+export const boundBytesMax = 1024;
+/** The state remembers the ids of this many resets of the users, so that none of them is done twice. */
+export const resetsKept = 16;

@@ -15,6 +15,7 @@ import { executePut } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
 import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
+import { executeUsers } from "./commands/users.ts";
 import { type Execution, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { HistoryListener } from "./history/event-log.ts";
@@ -32,14 +33,16 @@ import {
 } from "./keys.ts";
 import { writeLeasePage } from "./lease/lease-page.ts";
 import type { LeaseTable } from "./lease/lease-table.ts";
-import { checkLevel, historyLevel, leaseLevel, supportedLevel } from "./level.ts";
+import { checkLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from "./level.ts";
 import { type PageLimits, writePage } from "./page-writer.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
 import { statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
-import { emptyState, type State } from "./state.ts";
+import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { Store } from "./store.ts";
+import { isStillPermitted, resultForRetry } from "./users/apply-check.ts";
+import type { Users } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
 type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "expire" }>;
@@ -106,6 +109,7 @@ export class StateMachine {
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
       if (meta.level >= leaseLevel) state.leases.load();
+      if (meta.level >= usersLevel) state.users.load();
       store.raiseHistoryFloor(meta.compactRevision);
       this.#hash = meta.hash;
       this.#sessions = new SessionTable(meta.bornFloorMs);
@@ -205,6 +209,15 @@ export class StateMachine {
     return this.#state.leases;
   }
 
+  get users(): Users {
+    return this.#state.users;
+  }
+
+  /** Registers the listener for changes of the users. It replaces the previous listener. */
+  listenToUsers(listener: UsersListener): void {
+    this.#state.usersListener = listener;
+  }
+
   /** No key expires before this wall time, in ms since 1970. Infinity when no key has a time to live. */
   get firstExpiryMs(): number {
     return this.#state.expiries.firstMs;
@@ -233,10 +246,14 @@ export class StateMachine {
         this.#advance(index);
         state.clockMs = clockMs;
         const isDuplicate = admission.kind === "duplicate";
-        const answer = isDuplicate ? admission.result : plainResult(admission.status, state.revision);
+        const answer = isDuplicate
+          ? resultForRetry(admission.result, command, state.users.rightsOf(command))
+          : plainResult(admission.status, state.revision);
         return this.#noteResult(data, answer);
       }
     }
+    if (state.users.meta.isEnabled && !isStillPermitted(state.users, command))
+      return this.#deny(index, data, command, clockMs);
     if (command.type === "transaction" || command.type === "renew" || command.type === "expire") {
       this.#running = { index, data, command, execution: begin(state, command) };
       return this.#run(this.#running);
@@ -367,6 +384,16 @@ export class StateMachine {
     return result;
   }
 
+  /** Skips a command whose author has lost the permission. The session records this, so that its later commands go on. */
+  #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
+    const denial = plainResult("ErrPermissionLost", this.revision);
+    this.#advance(index);
+    this.#state.clockMs = clockMs;
+    this.#state.usersListener?.denied(type, principal);
+    if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, denial);
+    return this.#noteResult(data, denial);
+  }
+
   #run(running: Running): Result | undefined {
     const { execution } = running;
     while (this.#stepsLeft > 0) {
@@ -415,6 +442,8 @@ function execute(state: State, command: Exclude<Command, LongCommand>): Result {
       return executeLevel(state, command);
     case "compact":
       return executeCompact(state, command);
+    case "users":
+      return executeUsers(state, command);
     case "test":
       return executeTest(state);
     default:

@@ -1,8 +1,19 @@
 import type { BootRow } from "./admitted-boots.ts";
+import type { Author } from "./command-head.ts";
 import { ExpiryIndex } from "./expiry/expiry-index.ts";
 import { EventLog } from "./history/event-log.ts";
 import { LeaseTable } from "./lease/lease-table.ts";
 import type { Store } from "./store.ts";
+import type { UserChange } from "./users/user-change.ts";
+import { UserTable } from "./users/user-table.ts";
+
+/** Receives the applied commands that belong into an audit log. */
+export interface UsersListener {
+  /** Users or roles have changed. `author` is the name of the user who sent the command, if there is one. */
+  changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
+  /** A command, or the renewal of one lease, was not permitted at its place in the log. */
+  denied(type: string, principal: number): void;
+}
 
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
@@ -21,6 +32,8 @@ export interface State {
   /** The history of which keys each revision has changed. Recorded from feature level 2 on. */
   readonly events: EventLog;
   readonly leases: LeaseTable;
+  readonly users: UserTable;
+  usersListener: UsersListener | undefined;
   /** The keys that have a time to live, sorted by approximate expiry time. */
   readonly expiries: ExpiryIndex;
   /** The cluster's lease clock as of the last applied command, in ms. It never goes back. */
@@ -36,10 +49,12 @@ export interface State {
 /** Returns the state of an empty database. It does not load anything from `store`. */
 export function emptyState(store: Store, supportedLevel: number): State {
   const clocks = { clockMs: 0, wallOffsetMs: 0 };
+  const leases = new LeaseTable(store);
   return Object.assign(clocks, {
     ...{ store, supportedLevel, level: 1, revision: 1, compactRevision: 1 },
     ...{ boots: new Map(), bootsChanges: 0, events: new EventLog(store, clocks) },
-    ...{ leases: new LeaseTable(store), expiries: new ExpiryIndex(store) },
+    ...{ leases, expiries: new ExpiryIndex(store) },
+    ...{ users: new UserTable(store, leases), usersListener: undefined },
   });
 }
 

@@ -32,6 +32,9 @@ export const method = {
   form: 32,
   watch: 48,
   watchNotice: 49,
+  login: 50,
+  hashPassword: 51,
+  users: 52,
 } as const;
 
 /** A server may forward a client's request only if its method number is at most this value. */
@@ -68,6 +71,9 @@ const names: { readonly [number: number]: string | undefined } = {
   [method.form]: "Raft.Form",
   [method.watch]: "KVServer.Watch",
   [method.watchNotice]: "KVServer.WatchNotice",
+  [method.login]: "KVServer.Login",
+  [method.hashPassword]: "KVServer.HashPassword",
+  [method.users]: "KVServer.Users",
 };
 
 /**

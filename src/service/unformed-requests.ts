@@ -1,4 +1,5 @@
 import { statusNumber } from "../kv/result-status.ts";
+import { encodeGrant } from "../kv/users/user-messages.ts";
 import type { Identity } from "../replica/folder/identity.ts";
 import type { Profile } from "../replica/members/profile.ts";
 import type { Connection } from "../rpc/connection.ts";
@@ -7,7 +8,7 @@ import { method } from "../rpc/method.ts";
 import { encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 
-/** Answers a request of a client while this server belongs to no cluster. Only a request for the status succeeds. */
+/** Answers a request of a client while this server belongs to no cluster. Only Status and Login succeed. */
 export function answerUnformed(
   connection: Connection<ConnectionInfo>,
   frame: Frame,
@@ -21,6 +22,10 @@ export function answerUnformed(
     body.text(
       JSON.stringify({ ...profile, nodeId: identity.nodeId, state: identity.state, role: "waiting" }),
     );
+  } else if (frame.method === method.login) {
+    // There are no users yet. The client logs in again later, because the server closes this connection when it is a member.
+    encodeAnswerHead(body, statusNumber("OK"), { term: 0, revision: 0 });
+    encodeGrant(body, { name: "", token: "", lifeMs: 0 });
   } else {
     const text = "The cluster is not formed yet: this server waits for the others";
     encodeRefusal(body, statusNumber("ErrWrongLeader"), {

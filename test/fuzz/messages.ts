@@ -7,7 +7,7 @@
 import { replyOf } from "../../src/client/call-reply.ts";
 import { readNotice } from "../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../src/env/prng.ts";
-import { checkCommand, decodeCommand, encodeCommand } from "../../src/kv/command.ts";
+import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../src/kv/command.ts";
 import {
   decodeEventPage,
   decodeOrders,
@@ -23,6 +23,14 @@ import { decodePage, decodeRangeRead, encodeRangeRead } from "../../src/kv/range
 import { decodeResult, encodeResult } from "../../src/kv/result.ts";
 import { isDecided, statuses, statusOf } from "../../src/kv/result-status.ts";
 import { emptyState } from "../../src/kv/state.ts";
+import { decodeUserChange } from "../../src/kv/users/user-change.ts";
+import {
+  decodeCredential,
+  decodeGrant,
+  encodeCredential,
+  encodeGrant,
+} from "../../src/kv/users/user-messages.ts";
+import { decodeUserRow, encodeUserRow, keyOfUserRow } from "../../src/kv/users/user-rows.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";
 import { decodeRecord, encodeRecord, valueOfRecord } from "../../src/leveldb/record.ts";
 import { type Bytes, concatBytes, copyBytes, emptyBytes } from "../../src/lib/bytes.ts";
@@ -75,6 +83,7 @@ import { MapStore } from "../kv/map-store.ts";
 import { bytesTarget, ensure, ensureEqual, withinMemory } from "./fuzzer.ts";
 import { randomBytes, randomId, randomNumber, randomOrMutated, randomText } from "./mutate.ts";
 import { encodeRows, randomRows, randomSnapshotHead } from "./transfer-values.ts";
+import { randomCredential, randomGrant, randomUserChange, randomUserRow } from "./user-values.ts";
 import {
   encoded,
   randomCommand,
@@ -280,6 +289,33 @@ const storedRecord: Decoder = {
 
 const decoders: readonly Decoder[] = [
   raftMessage,
+  pair(
+    "change of the users",
+    randomUserChange,
+    (change) => usersCommand(change),
+    (bytes) => {
+      checkCommand(bytes);
+      return decodeUserChange(new ByteReader(bytes, 27));
+    },
+  ),
+  pair(
+    "credential",
+    randomCredential,
+    (value) => encoded((writer) => encodeCredential(writer, value)),
+    (bytes) => decodeCredential(new ByteReader(bytes)),
+  ),
+  pair(
+    "grant",
+    randomGrant,
+    (value) => encoded((writer) => encodeGrant(writer, value)),
+    (bytes) => decodeGrant(new ByteReader(bytes)),
+  ),
+  pair(
+    "row about users",
+    randomUserRow,
+    (row) => concatBytes([keyOfUserRow(row), encodeUserRow(row)]),
+    (bytes) => decodeUserRow(bytes.subarray(0, 2), bytes.subarray(2)),
+  ),
   lastIndexes,
   requestHead,
   clientReply,

@@ -3,7 +3,8 @@
  *
  *     renew   := count varint, renewal*
  *     renewal := principal varint, ids bytes       a user's id, and lease ids of 8 bytes each
- *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease does not exist
+ *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease does not exist,
+ *                                                  or has a key that the user may not write
  *
  * A client sends a single `renewal`, with `principal` 0. The client needs no session, because renewing twice does no harm.
  * The leader merges all renewals that arrive in one turn of the event loop into one command, and sets each `principal`.
@@ -18,6 +19,7 @@ import { leaseIdBytes } from "../lease/lease-rows.ts";
 import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { renewalsMax } from "../state-limits.ts";
+import { isPermitted } from "../users/permissions.ts";
 
 /** The leases that one request renews. */
 export interface Renewal {
@@ -81,11 +83,21 @@ export class RenewExecution implements Execution {
   }
 
   finish(): Result {
-    const { leases, clockMs, revision } = this.#state;
+    const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
-    for (const { ids } of this.#renewals)
-      for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++)
-        payload.varint(leases.renew(reader.id(), clockMs, revision));
+    for (const { principal, ids } of this.#renewals) {
+      // A renewal carries no generation. The leader has checked it when the request arrived.
+      const rights = users.rightsOf({
+        principal,
+        userGeneration: users.withPrincipal(principal)?.generation ?? 0,
+      });
+      for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++) {
+        const lease = reader.id();
+        const mayRenew = !users.meta.isEnabled || isPermitted({ type: "renew-lease", lease }, rights);
+        payload.varint(mayRenew ? leases.renew(lease, clockMs, revision) : 0);
+        if (!mayRenew) usersListener?.denied("renew-lease", principal);
+      }
+    }
     return { status: "OK", revision, payload: payload.copy() };
   }
 

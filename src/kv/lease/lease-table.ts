@@ -4,6 +4,7 @@ import { DecodeError } from "../../lib/codec.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
 import type { Store, StoreIterator } from "../store.ts";
+import type { KeySet } from "../users/key-set.ts";
 import { DeadlineHeap } from "./deadline-heap.ts";
 import { KeyFilter } from "./key-filter.ts";
 import {
@@ -32,6 +33,8 @@ class HeldLease implements Lease {
   /** The attached keys, converted to strings by `nameOf`. Allocated with the first key, to save memory. */
   keys: Set<string> | undefined;
   keyBytes = 0;
+  /** For the sets that `hasOnlyKeysIn` was last asked about: how many attached keys are not in the set. */
+  checks: { readonly set: KeySet; outside: number }[] | undefined;
 
   constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
     this.id = id;
@@ -87,6 +90,21 @@ export class LeaseTable {
   /** Returns the keys attached to a lease, sorted. */
   keysOf(id: string): Bytes[] {
     return [...(this.#byId.get(id)?.keys ?? [])].sort().map(keyOf);
+  }
+
+  /**
+   * Whether all keys of a lease are in `set`. Only the first call with a set visits the keys. From then on the lease keeps a
+   * count, so that renewals and further keys do not get slower as the lease grows.
+   */
+  hasOnlyKeysIn(id: string, set: KeySet): boolean {
+    const lease = this.#byId.get(id);
+    if (lease?.keys === undefined) return true;
+    const known = lease.checks?.find((check) => check.set === set);
+    if (known !== undefined) return known.outside === 0;
+    let outside = 0;
+    for (const name of lease.keys) if (!set.has(keyOf(name))) outside++;
+    if (lease.keyCount > 1) lease.checks = [{ set, outside }, ...(lease.checks ?? [])].slice(0, checksMax);
+    return outside === 0;
   }
 
   /** Rebuilds the table from the store. Throws DecodeError if the stored leases are damaged. */
@@ -149,6 +167,7 @@ export class LeaseTable {
     this.#byKey.delete(name);
     this.#filter.count(key, -1);
     lease.keys!.delete(name);
+    countOutside(lease, key, -1);
     lease.keyBytes -= attachedBytesOf(key);
     this.#attachedBytes -= attachedBytesOf(key);
     this.#store.delete(attachedRowKey(lease.id, key), revision);
@@ -167,9 +186,17 @@ export class LeaseTable {
     this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);
+    countOutside(lease, key, 1);
     lease.keyBytes += attachedBytesOf(key);
     this.#attachedBytes += attachedBytesOf(key);
   }
+}
+
+/** A lease keeps counts for this many sets of keys. A user has two sets, and few users share a lease. */
+const checksMax = 8;
+
+function countOutside({ checks }: HeldLease, key: Bytes, by: number): void {
+  if (checks !== undefined) for (const check of checks) if (!check.set.has(key)) check.outside += by;
 }
 
 /** Estimates the memory of a key that is attached to a lease, for the limits `leaseKeyBytesMax` and `attachedBytesMax`. */
@@ -191,7 +218,7 @@ function keyOf(name: string): Bytes {
 /**
  * Scans the live rows whose key begins with the byte `prefix`. Yields the same iterator each time, positioned on the row.
  */
-function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
+export function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
   const iterator = store.newIterator({ showsDeletions: true });
   try {
     for (

@@ -1,0 +1,33 @@
+/**
+ * Changes users or roles. ../users/user-change.ts describes the encoded body. With the status ErrUsers, the payload of the
+ * result is the reason, in UTF-8.
+ */
+import { toUtf8 } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import { CommandHead } from "../command-head.ts";
+import { plainResult, type Result } from "../result.ts";
+import type { State } from "../state.ts";
+import { changeUsers } from "../users/change-users.ts";
+import { decodeUserChange, type UserChange } from "../users/user-change.ts";
+
+export class UsersCommand extends CommandHead {
+  readonly type = "users";
+  readonly change: UserChange;
+
+  constructor(reader: ByteReader) {
+    super(reader);
+    this.change = decodeUserChange(reader);
+  }
+}
+
+/** Makes the change, and raises the permission revision. The revision of the database stays the same. */
+export function executeUsers(state: State, command: UsersCommand): Result {
+  const { users, revision } = state;
+  // Look the author up first: users can delete themselves.
+  const author = users.withPrincipal(command.principal)?.name;
+  const reason = changeUsers(state, command.change);
+  if (reason !== undefined) return { status: "ErrUsers", revision, payload: toUtf8(reason) };
+  users.put({ ...users.meta, revision: users.meta.revision + 1 }, revision);
+  state.usersListener?.changed(command, author);
+  return plainResult("OK", revision);
+}

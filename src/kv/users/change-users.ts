@@ -1,0 +1,153 @@
+import { unreachable } from "../../lib/assert.ts";
+import { compareBytes, equalBytes } from "../../lib/bytes.ts";
+import type { KeyRange } from "../key-range.ts";
+import type { State } from "../state.ts";
+import {
+  boundBytesMax,
+  resetsKept,
+  rolePermissionsMax,
+  rolesMax,
+  userBytesMax,
+  userRolesMax,
+  usersMax,
+} from "../state-limits.ts";
+import { clusterLogin } from "./login.ts";
+import { accesses, adminRole, type UserChange } from "./user-change.ts";
+import type { Role, User } from "./user-rows.ts";
+import type { UserTable } from "./user-table.ts";
+
+/** Why a change is not possible, and how to go on. Undefined if the change was made. */
+type Reason = string | undefined;
+type ChangeWith<Field extends string> = Extract<UserChange, Record<Field, unknown>>;
+
+/**
+ * Makes a change, or returns the reason against it and changes nothing. The reason becomes part of the replicated result, so
+ * other wording needs a new level.
+ */
+export function changeUsers(state: State, change: UserChange): Reason {
+  const { users, revision, clockMs } = state;
+  if (("user" in change && !isName(change.user)) || ("role" in change && !isName(change.role)))
+    return "a name must not be empty, begin or end with a space, or contain a colon or a control character";
+  if (users.bytes >= userBytesMax && growing.includes(change.type))
+    return `users and roles take ${userBytesMax} bytes, which is the limit; delete some`;
+  if ("user" in change) return changeUser(state, change);
+  if ("role" in change) return changeRole(state, change);
+  switch (change.type) {
+    case "enable":
+    case "disable":
+      if (change.type === "enable" && holdersOf(users, adminRole).length === 0)
+        return 'no user has the role admin; run "kvraft user add NAME" and "kvraft user grant NAME admin" first';
+      return void users.put({ ...users.meta, isEnabled: change.type === "enable" }, revision);
+    case "add-signing-key": {
+      const keys = [{ madeAtMs: clockMs, secret: change.secret }, ...users.signingKeys.slice(0, 1)];
+      return void users.put({ kind: "keys", keys }, revision);
+    }
+    case "reset": {
+      if (users.meta.resets.includes(change.id)) return "this reset was done before";
+      const resets = [...users.meta.resets, change.id].slice(-resetsKept);
+      users.put({ kind: "keys", keys: [] }, revision);
+      return void users.put({ ...users.meta, isEnabled: false, resets }, revision);
+    }
+    default:
+      return unreachable(change);
+  }
+}
+
+const growing: readonly UserChange["type"][] = ["add-user", "add-role", "grant-role", "grant-permission"];
+
+function changeUser(state: State, change: ChangeWith<"user">): Reason {
+  const { users, revision } = state;
+  if (change.type === "add-user") return addUser(state, change.user, change.hash);
+  const user = users.byName.get(change.user);
+  if (user === undefined) return missing("user", change.user);
+  const dropsAdmin =
+    change.type === "delete-user" || (change.type === "revoke-role" && change.role === adminRole);
+  if (dropsAdmin && users.meta.isEnabled && holdersOf(users, adminRole).every((admin) => admin === user))
+    return `"${user.name}" is the last administrator; give the role admin to another user first`;
+  switch (change.type) {
+    case "set-password":
+      return void users.put(
+        { ...user, hash: change.hash, generation: (user.generation + 1) >>> 0 },
+        revision,
+      );
+    case "delete-user":
+      return void users.remove(user, revision);
+    case "grant-role":
+      if (change.role !== adminRole && !users.roles.has(change.role)) return missing("role", change.role);
+      if (user.roles.includes(change.role)) return undefined;
+      if (user.roles.length >= userRolesMax)
+        return `a user may have at most ${userRolesMax} roles; merge some roles`;
+      return void users.put({ ...user, roles: [...user.roles, change.role].sort() }, revision);
+    case "revoke-role":
+      if (!user.roles.includes(change.role))
+        return `the user "${user.name}" does not have the role "${change.role}"`;
+      return void users.put(withoutRole(user, change.role), revision);
+  }
+}
+
+function addUser({ users, revision }: State, name: string, hash: string): Reason {
+  if (users.byName.has(name)) return `the user "${name}" exists already`;
+  if (users.byName.size >= usersMax) return `there may be at most ${usersMax} users; delete some`;
+  const principal = users.meta.lastPrincipal + 1;
+  if (principal >= clusterLogin.principal) return "all numbers for users are used up";
+  users.put({ ...users.meta, lastPrincipal: principal }, revision);
+  return void users.put({ kind: "user", name, principal, generation: 1, hash, roles: [] }, revision);
+}
+
+function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith<"user">>): Reason {
+  const { users, revision } = state;
+  const name = change.role;
+  if (name === adminRole) return "the role admin is built in, may do everything, and cannot be changed";
+  const role = users.roles.get(name);
+  if (change.type === "add-role") {
+    if (role !== undefined) return `the role "${name}" exists already`;
+    if (users.roles.size >= rolesMax) return `there may be at most ${rolesMax} roles; delete some`;
+    return void users.put({ kind: "role", name, permissions: [] }, revision);
+  }
+  if (role === undefined) return missing("role", name);
+  if ("range" in change) return changePermission(state, role, change);
+  // Take the role from its users, so that they do not get a later role with the same name.
+  for (const user of holdersOf(users, name)) users.put(withoutRole(user, name), revision);
+  return void users.remove(role, revision);
+}
+
+function changePermission({ users, revision }: State, role: Role, change: ChangeWith<"range">): Reason {
+  const { range } = change;
+  if (range.end !== undefined && compareBytes(range.start, range.end) >= 0)
+    return "the range is empty, because its end does not come after its start; give the smaller key first";
+  if (Math.max(range.start.length, (range.end?.length ?? 0) - 1) > boundBytesMax)
+    return `a key in a permission may have at most ${boundBytesMax} bytes; use a prefix of the key`;
+  const old = role.permissions.find((each) => isSameRange(each.range, range));
+  const [had, named] = [accesses.indexOf(old?.access), accesses.indexOf(change.access)];
+  const isGrant = change.type === "grant-permission";
+  if (!isGrant && (had & named) === 0)
+    return `the role "${role.name}" has no such permission for exactly these keys; see "kvraft role show"`;
+  const access = accesses[isGrant ? had | named : had & ~named];
+  const permissions = role.permissions.filter((each) => each !== old);
+  if (access !== undefined) permissions.push({ access, range });
+  if (permissions.length > rolePermissionsMax)
+    return `a role may have at most ${rolePermissionsMax} permissions; grant a prefix instead of many keys`;
+  permissions.sort((a, b) => compareBytes(a.range.start, b.range.start));
+  return void users.put({ ...role, permissions }, revision);
+}
+
+/** HTTP separates the name from the password with a colon. Control characters could forge lines of a log. */
+function isName(name: string): boolean {
+  return !/^$|^ | $|[:\p{Cc}]/u.test(name);
+}
+
+function isSameRange(a: KeyRange, b: KeyRange): boolean {
+  return equalBytes(a.start, b.start) && (a.end && b.end ? equalBytes(a.end, b.end) : a.end === b.end);
+}
+
+function holdersOf(users: UserTable, role: string): User[] {
+  return [...users.byName.values()].filter(({ roles }) => roles.includes(role));
+}
+
+function withoutRole(user: User, role: string): User {
+  return { ...user, roles: user.roles.filter((each) => each !== role) };
+}
+
+function missing(kind: "user" | "role", name: string): string {
+  return `the ${kind} "${name}" does not exist; see "kvraft ${kind} list"`;
+}

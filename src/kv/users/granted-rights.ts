@@ -1,0 +1,40 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import type { KeyRange } from "../key-range.ts";
+import type { LeaseTable } from "../lease/lease-table.ts";
+import { KeySet } from "./key-set.ts";
+import type { Rank, Rights, Use } from "./permissions.ts";
+import type { Permission } from "./user-change.ts";
+
+/** The rights of an anonymous client while users are on. */
+export const noRights: Rights = { is: () => false, mayUse: () => false, mayUseLease: () => false };
+export const serverRights: Rights = { is: () => true, mayUse: () => true, mayUseLease: () => true };
+/** The rights of an administrator, and of every client while users are off. */
+export const adminRights: Rights = { ...serverRights, is: (rank) => rank !== "server" };
+
+/** The rights of a user who is no administrator: the union of the permissions of the user's roles. */
+export class GrantedRights implements Rights {
+  readonly #readable: KeySet;
+  readonly #writable: KeySet;
+  readonly #leases: LeaseTable;
+
+  constructor(permissions: readonly Permission[], leases: LeaseTable) {
+    const without = (other: Use) =>
+      permissions.filter(({ access }) => access !== other).map(({ range }) => range);
+    this.#readable = new KeySet(without("write"));
+    this.#writable = new KeySet(without("read"));
+    this.#leases = leases;
+  }
+
+  is(rank: Rank): boolean {
+    return rank === "user";
+  }
+
+  mayUse(use: Use, keys: Bytes | KeyRange): boolean {
+    const set = use === "read" ? this.#readable : this.#writable;
+    return keys instanceof Uint8Array ? set.has(keys) : set.covers(keys);
+  }
+
+  mayUseLease(use: Use, lease: string): boolean {
+    return this.#leases.hasOnlyKeysIn(lease, use === "read" ? this.#readable : this.#writable);
+  }
+}

@@ -1,0 +1,163 @@
+import { unreachable } from "../../lib/assert.ts";
+import { type Bytes, compareBytes, emptyBytes, toHex } from "../../lib/bytes.ts";
+import { type KeyRange, rangeOfPrefix } from "../key-range.ts";
+import { leaseIdBytes } from "../lease/lease-rows.ts";
+import { isList, type RangeRead } from "../range-read.ts";
+import type { Operation, Transaction } from "../transaction/transaction.ts";
+import type { UserChange } from "./user-change.ts";
+
+/** The requests whose permission does not depend on their arguments. */
+export type PlainRequestType =
+  | "login"
+  | "is-leader"
+  | "users-status"
+  | "join"
+  | "index"
+  | "status"
+  | "members"
+  | "list-users"
+  | "hash-password"
+  | "change-members"
+  | "transfer-leader"
+  | "snapshot";
+
+/** Everything that a node can be asked to do, in decoded form. Every `Command` and every read of the service fits. */
+export type Request =
+  | { readonly type: "renew" | "compact" | "test" | "clock" | "boots" | "level" | "expire" }
+  | { readonly type: "transaction"; readonly transaction: Transaction }
+  | { readonly type: "users"; readonly change: UserChange }
+  | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
+  | { readonly type: "page"; readonly range: RangeRead }
+  | { readonly type: "watch"; readonly range: KeyRange }
+  /** One lease of a `renew` command. */
+  | { readonly type: "renew-lease"; readonly lease: string }
+  | { readonly type: PlainRequestType };
+
+/** What the sender of a request is. Each rank includes the ranks before it. */
+export type Rank = "user" | "admin" | "server";
+export type Use = "read" | "write";
+
+/** The questions that `isPermitted` asks about the sender of a request. */
+export interface Rights {
+  is(rank: Rank): boolean;
+  mayUse(use: Use, keys: Bytes | KeyRange): boolean;
+  /** Whether the sender may use all keys that are attached to the lease now. */
+  mayUseLease(use: Use, lease: string): boolean;
+}
+
+export const allKeys: KeyRange = { start: emptyBytes, end: undefined };
+
+/**
+ * Decides whether a sender with these rights may make a request. This is the only place with such rules. A new type of
+ * request or operation does not compile until it has one. The table in docs/permissions.md is generated from this function.
+ */
+export function isPermitted(request: Request, rights: Rights): boolean {
+  switch (request.type) {
+    case "put":
+    case "delete":
+      return rights.mayUse("write", request.key);
+    case "key":
+      return rights.mayUse("read", request.key);
+    case "transaction":
+      return rights.is("user") && mayRun(request.transaction, rights);
+    case "page":
+      return rights.is("user") && mayReadPage(request.range, rights);
+    case "watch":
+      return rights.mayUse("read", request.range);
+    case "renew-lease":
+      return rights.mayUseLease("write", request.lease);
+    case "renew":
+    case "index":
+    case "status":
+    case "members":
+      return rights.is("user");
+    // A server that joins is no user. It proves with the cluster key or with its certificate that it may connect.
+    case "join":
+    case "login":
+    case "is-leader":
+    case "users-status":
+      return true;
+    case "users":
+      return rights.is(["reset", "add-signing-key"].includes(request.change.type) ? "server" : "admin");
+    case "compact":
+    case "test":
+    case "list-users":
+    case "hash-password":
+    case "change-members":
+    case "transfer-leader":
+    case "snapshot":
+      return rights.is("admin");
+    case "clock":
+    case "boots":
+    case "level":
+    case "expire":
+      return rights.is("server");
+    default:
+      return unreachable(request);
+  }
+}
+
+/** Both branches count, so that the permission does not depend on the data. */
+function mayRun({ comparisons, ifTrue, ifFalse }: Transaction, rights: Rights): boolean {
+  for (const { keys } of comparisons) if (!rights.mayUse("read", keys)) return false;
+  for (const operation of ifTrue) if (!mayDo(operation, rights)) return false;
+  for (const operation of ifFalse) if (!mayDo(operation, rights)) return false;
+  return true;
+}
+
+function mayDo(operation: Operation, rights: Rights): boolean {
+  switch (operation.type) {
+    case "get":
+      return rights.mayUse("read", operation.key);
+    case "range":
+      return rights.mayUse("read", operation.range);
+    case "put": {
+      const { key, returnsPrevious, lease } = operation;
+      if (!mayChange(key, returnsPrevious, rights)) return false;
+      return lease === undefined || lease === "keep" || rights.mayUseLease("write", lease);
+    }
+    case "delete":
+      return mayChange(operation.key, operation.returnsPrevious, rights);
+    case "delete-range":
+      return mayChange(operation.range, operation.returnsPrevious, rights);
+    case "add":
+      return mayChange(operation.key, true, rights);
+    case "grant":
+      return rights.is("user");
+    case "revoke":
+      return rights.mayUseLease("write", operation.lease);
+    case "transaction":
+      return mayRun(operation.transaction, rights);
+    default:
+      return unreachable(operation);
+  }
+}
+
+function mayChange(keys: Bytes | KeyRange, showsValue: boolean, rights: Rights): boolean {
+  return rights.mayUse("write", keys) && (!showsValue || rights.mayUse("read", keys));
+}
+
+function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
+  switch (reads) {
+    case "records":
+    case "keys":
+    case "count":
+    case "versions":
+      return isList(keys) ? keys.every((key) => rights.mayUse("read", key)) : rights.mayUse("read", keys);
+    case "leases":
+    case "lease-keys": {
+      const lease = isList(keys) ? undefined : onlyLeaseIn(keys);
+      return lease === undefined ? rights.mayUse("read", allKeys) : rights.mayUseLease("read", lease);
+    }
+    default:
+      return unreachable(reads);
+  }
+}
+
+/** Takes the range of a read about leases. Returns the lease's id if the range cannot contain any other lease. */
+function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
+  if (start.length < leaseIdBytes) return undefined;
+  const id = Uint8Array.from(start.subarray(0, leaseIdBytes));
+  const after = rangeOfPrefix(id).end;
+  return after === undefined || (end !== undefined && compareBytes(end, after) <= 0) ? toHex(id) : undefined;
+}

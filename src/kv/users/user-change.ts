@@ -1,0 +1,125 @@
+/**
+ * One change of the users, the roles or the keys that sign tokens. It is the body of the command `users`.
+ *
+ *     change     := enable 0 | disable 1
+ *                 | add-user 2, user text, hash text | set-password 3, user text, hash text | delete-user 4, user text
+ *                 | grant-role 5, user text, role text | revoke-role 6, user text, role text
+ *                 | add-role 7, role text | delete-role 8, role text
+ *                 | grant-permission 9, role text, permission | revoke-permission 10, role text, permission
+ *                 | add-signing-key 11, secret (32 bytes) | reset 12, id
+ *     permission := access u8 (1 read, 2 write, 3 both), range (key-range.ts)
+ *
+ * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
+ */
+import { unreachable } from "../../lib/assert.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
+
+export type Access = "read" | "write" | "readwrite";
+
+/** The right to read or write a range. The range of a single key ends at that key plus a zero byte. */
+export interface Permission {
+  readonly access: Access;
+  readonly range: KeyRange;
+}
+
+export type UserChange =
+  | { readonly type: "enable" | "disable" }
+  /** `hash` is the answer to the request HashPassword. If it is empty, the user can log in only with a certificate. */
+  | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
+  | { readonly type: "delete-user"; readonly user: string }
+  | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
+  | { readonly type: "add-role" | "delete-role"; readonly role: string }
+  /** A grant adds `access` to the role's permission for exactly this range. A revocation takes `access` away from it. */
+  | ({ readonly type: "grant-permission" | "revoke-permission"; readonly role: string } & Permission)
+  /** Only servers propose the last two changes. */
+  | { readonly type: "add-signing-key"; readonly secret: Bytes }
+  | { readonly type: "reset"; readonly id: string };
+
+/** The built-in role. Its users may read and write all keys, and administer the cluster. */
+export const adminRole = "admin";
+/** The maximum length of the name of a user or a role, in bytes. Every host name fits. */
+export const nameBytesMax = 255;
+/** The maximum length of the hash of a password, in bytes. The hashes of this version have 118. */
+const hashBytesMax = 255;
+export const secretBytes = 32;
+/** The position of each kind of access is its bit mask: 1 for reading, 2 for writing. */
+export const accesses = [undefined, "read", "write", "readwrite"] as const;
+
+/** The position of a type in this list is its number in an encoded change. */
+const types: readonly UserChange["type"][] = [
+  ...(["enable", "disable", "add-user", "set-password", "delete-user", "grant-role", "revoke-role"] as const),
+  ...([
+    "add-role",
+    "delete-role",
+    "grant-permission",
+    "revoke-permission",
+    "add-signing-key",
+    "reset",
+  ] as const),
+];
+
+export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
+  writer.u8(types.indexOf(change.type));
+  if ("user" in change) writer.text(change.user);
+  if ("hash" in change) writer.text(change.hash);
+  if ("role" in change) writer.text(change.role);
+  if ("range" in change) encodePermission(writer, change);
+  if ("secret" in change) writer.raw(change.secret);
+  if ("id" in change) writer.id(change.id);
+}
+
+/** Decodes a change. Its bytes are parts of the reader's source, not copies. Throws DecodeError. */
+export function decodeUserChange(reader: ByteReader): UserChange {
+  const number = reader.u8();
+  const type = types[number];
+  switch (type) {
+    case undefined:
+      throw new DecodeError(`a change of the users has the unknown type ${number}`);
+    case "enable":
+    case "disable":
+      return { type };
+    case "add-user":
+    case "set-password":
+      return { type, user: reader.text(nameBytesMax), hash: decodeHash(reader) };
+    case "delete-user":
+      return { type, user: reader.text(nameBytesMax) };
+    case "grant-role":
+    case "revoke-role":
+      return { type, user: reader.text(nameBytesMax), role: reader.text(nameBytesMax) };
+    case "add-role":
+    case "delete-role":
+      return { type, role: reader.text(nameBytesMax) };
+    case "grant-permission":
+    case "revoke-permission":
+      return { type, role: reader.text(nameBytesMax), ...decodePermission(reader) };
+    case "add-signing-key":
+      return { type, secret: reader.raw(secretBytes) };
+    case "reset":
+      return { type, id: reader.id() };
+    default:
+      return unreachable(type);
+  }
+}
+
+export function encodePermission(writer: ByteWriter, { access, range }: Permission): void {
+  writer.u8(accesses.indexOf(access));
+  encodeRange(writer, range);
+}
+
+export function decodePermission(reader: ByteReader): Permission {
+  const access = accesses[reader.u8()];
+  if (access === undefined) throw new DecodeError("a permission is neither for reading nor for writing");
+  return { access, range: decodeRange(reader) };
+}
+
+/**
+ * Accepts only argon2id with the costs that the servers use. So a password cannot get into the log by mistake, and no hash
+ * can make a login take gigabytes.
+ */
+export function decodeHash(reader: ByteReader): string {
+  const hash = reader.text(hashBytesMax);
+  if (hash === "" || /^\$argon2id\$v=19\$m=19456,t=2,p=1(\$[A-Za-z0-9+/]{22,43}){2}$/.test(hash)) return hash;
+  throw new DecodeError("a password is not hashed with argon2id, 19456 KiB and 2 passes");
+}

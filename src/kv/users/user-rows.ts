@@ -1,0 +1,119 @@
+/**
+ * The rows of the store that hold users, roles and signing keys.
+ *
+ *     "um"        := isEnabled u8, revision varint, lastPrincipal u32, id*      the ids of the latest resets
+ *     "up" + name := principal u32, generation u32, hash text, (role text)*
+ *     "ur" + name := permission*                                                (user-change.ts)
+ *     "us"        := (madeAtMs varint, secret)*                                 the newest key first
+ *
+ * Example, user number 1 without a password, with the role "r": 01000000 01000000 00 01 72.
+ */
+import { type Bytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
+import {
+  decodeHash,
+  decodePermission,
+  encodePermission,
+  nameBytesMax,
+  type Permission,
+  secretBytes,
+} from "./user-change.ts";
+
+export interface UsersMeta {
+  readonly kind: "meta";
+  readonly isEnabled: boolean;
+  /** The permission revision. It grows by 1 with each change of the users. */
+  readonly revision: number;
+  readonly lastPrincipal: number;
+  readonly resets: readonly string[];
+}
+
+export interface User {
+  readonly kind: "user";
+  readonly name: string;
+  readonly principal: number;
+  /** Grows by 1 with each new password. */
+  readonly generation: number;
+  /** The hash of the password. Empty for a user without one. */
+  readonly hash: string;
+  readonly roles: readonly string[];
+}
+
+export interface Role {
+  readonly kind: "role";
+  readonly name: string;
+  readonly permissions: readonly Permission[];
+}
+
+export interface SigningKey {
+  /** In ms on the cluster's lease clock. */
+  readonly madeAtMs: number;
+  readonly secret: Bytes;
+}
+
+export type UserRow =
+  | UsersMeta
+  | User
+  | Role
+  | { readonly kind: "keys"; readonly keys: readonly SigningKey[] };
+
+const prefixes = { meta: "um", user: "up", role: "ur", keys: "us" } as const;
+
+export function keyOfUserRow(row: UserRow): Bytes {
+  return toUtf8(prefixes[row.kind] + ("name" in row ? row.name : ""));
+}
+
+export function encodeUserRow(row: UserRow): Bytes {
+  const writer = new ByteWriter();
+  if (row.kind === "meta") {
+    writer.u8(Number(row.isEnabled));
+    writer.varint(row.revision);
+    writer.u32(row.lastPrincipal);
+    for (const id of row.resets) writer.id(id);
+  } else if (row.kind === "user") {
+    writer.u32(row.principal);
+    writer.u32(row.generation);
+    for (const text of [row.hash, ...row.roles]) writer.text(text);
+  } else if (row.kind === "role")
+    for (const permission of row.permissions) encodePermission(writer, permission);
+  else
+    for (const { madeAtMs, secret } of row.keys) {
+      writer.varint(madeAtMs);
+      writer.raw(secret);
+    }
+  return writer.copy();
+}
+
+/** Decodes a row. The result shares no memory with the arguments. Throws DecodeError. */
+export function decodeUserRow(key: Bytes, value: Bytes): UserRow {
+  const reader = new ByteReader(copyBytes(value));
+  const name = fromUtf8(key.subarray(2));
+  const rest = <Item>(decode: () => Item) => {
+    const items: Item[] = [];
+    while (reader.remaining > 0) items.push(decode());
+    return items;
+  };
+  switch (fromUtf8(key.subarray(0, 2))) {
+    case prefixes.meta: {
+      const numbers = {
+        isEnabled: reader.u8() !== 0,
+        revision: reader.varint(),
+        lastPrincipal: reader.u32(),
+      };
+      return { kind: "meta", ...numbers, resets: rest(() => reader.id()) };
+    }
+    case prefixes.user: {
+      const identity = { name, principal: reader.u32(), generation: reader.u32(), hash: decodeHash(reader) };
+      return { kind: "user", ...identity, roles: rest(() => reader.text(nameBytesMax)) };
+    }
+    case prefixes.role:
+      return { kind: "role", name, permissions: rest(() => decodePermission(reader)) };
+    case prefixes.keys:
+      return {
+        kind: "keys",
+        keys: rest(() => ({ madeAtMs: reader.varint(), secret: reader.raw(secretBytes) })),
+      };
+    default:
+      throw new DecodeError("a row about users is of an unknown kind");
+  }
+}

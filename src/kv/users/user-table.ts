@@ -1,0 +1,133 @@
+import { usersPrefix } from "../keys.ts";
+import { type LeaseTable, rowsOf } from "../lease/lease-table.ts";
+import type { Store } from "../store.ts";
+import { adminRights, GrantedRights, noRights, serverRights } from "./granted-rights.ts";
+import { clusterLogin, type Login } from "./login.ts";
+import type { Rights } from "./permissions.ts";
+import { adminRole } from "./user-change.ts";
+import {
+  decodeUserRow,
+  encodeUserRow,
+  keyOfUserRow,
+  type Role,
+  type SigningKey,
+  type User,
+  type UserRow,
+  type UsersMeta,
+} from "./user-rows.ts";
+
+/** A user, and the user's rights once they were needed. */
+interface Account {
+  readonly user: User;
+  rights: Rights | undefined;
+}
+
+const emptyMeta: UsersMeta = { kind: "meta", isEnabled: false, revision: 0, lastPrincipal: 0, resets: [] };
+
+/** The user table without the methods that change it. */
+export type Users = Readonly<Omit<UserTable, "load" | "put" | "remove">>;
+
+/** All users, roles and signing keys, in memory. Each change is also written to the store at once (user-rows.ts). */
+export class UserTable {
+  meta = emptyMeta;
+  /** The keys that sign tokens, the newest first. */
+  signingKeys: readonly SigningKey[] = [];
+  readonly #users = new Map<string, User>();
+  readonly #roles = new Map<string, Role>();
+  readonly #accounts = new Map<number, Account>();
+  readonly #store: Store;
+  readonly #leases: LeaseTable;
+  #bytes = 0;
+
+  constructor(store: Store, leases: LeaseTable) {
+    this.#store = store;
+    this.#leases = leases;
+  }
+
+  get byName(): ReadonlyMap<string, User> {
+    return this.#users;
+  }
+
+  /** All roles except the built-in one. */
+  get roles(): ReadonlyMap<string, Role> {
+    return this.#roles;
+  }
+
+  /** The size of the rows of all users and roles. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  withPrincipal(principal: number): User | undefined {
+    return this.#accounts.get(principal)?.user;
+  }
+
+  /** Returns the user of a login. Returns undefined if the user was deleted or has a new password. */
+  userOf(login: Login | undefined): User | undefined {
+    const user = login && this.withPrincipal(login.principal);
+    return user?.generation === login?.userGeneration ? user : undefined;
+  }
+
+  /** Returns what a login may do now. The caller checks whether the login has expired. */
+  rightsOf(login: Login | undefined): Rights {
+    if (login?.principal === clusterLogin.principal) return serverRights;
+    if (!this.meta.isEnabled) return adminRights;
+    const account = login && this.#accounts.get(login.principal);
+    if (account === undefined || account.user.generation !== login?.userGeneration) return noRights;
+    account.rights ??= this.#grantedTo(account.user);
+    return account.rights;
+  }
+
+  /** Rebuilds the table from the store. Throws DecodeError if a row is damaged. */
+  load(): void {
+    for (const map of [this.#users, this.#roles, this.#accounts]) map.clear();
+    this.meta = emptyMeta;
+    this.signingKeys = [];
+    this.#bytes = 0;
+    for (const row of rowsOf(this.#store, usersPrefix)) this.#keep(decodeUserRow(row.key(), row.value()));
+  }
+
+  /** Adds or replaces a row. `revision` is the revision of the database. */
+  put(row: UserRow, revision: number): void {
+    const [key, value] = [keyOfUserRow(row), encodeUserRow(row)];
+    this.#store.put(key, value, revision);
+    // Keep the row as a restarted node would read it. The copy also does not keep the log entry in memory.
+    this.#keep(decodeUserRow(key, value));
+    if (row.kind !== "role") return;
+    for (const account of this.#accounts.values())
+      if (account.user.roles.includes(row.name)) account.rights = undefined;
+  }
+
+  /** Removes a user, or a role that no user has. */
+  remove(row: User | Role, revision: number): void {
+    this.#store.delete(keyOfUserRow(row), revision);
+    this.#bytes -= bytesOf(row);
+    (row.kind === "role" ? this.#roles : this.#users).delete(row.name);
+    if (row.kind === "user") this.#accounts.delete(row.principal);
+  }
+
+  #keep(row: UserRow): void {
+    if (row.kind === "meta") this.meta = row;
+    else if (row.kind === "keys") this.signingKeys = row.keys;
+    else if (row.kind === "role") {
+      this.#bytes += bytesOf(row) - bytesOf(this.#roles.get(row.name));
+      this.#roles.set(row.name, row);
+    } else {
+      this.#bytes += bytesOf(row) - bytesOf(this.#users.get(row.name));
+      this.#users.set(row.name, row);
+      this.#accounts.set(row.principal, { user: row, rights: undefined });
+    }
+  }
+
+  #grantedTo({ roles }: User): Rights {
+    if (roles.includes(adminRole)) return adminRights;
+    return new GrantedRights(
+      roles.flatMap((name) => this.#roles.get(name)?.permissions ?? []),
+      this.#leases,
+    );
+  }
+}
+
+function bytesOf(row: UserRow | undefined): number {
+  return row === undefined ? 0 : keyOfUserRow(row).length + encodeUserRow(row).length;
+}
