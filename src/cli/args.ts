@@ -24,6 +24,11 @@ export const globalFlags: readonly Flag[] = [
     value: "DURATION",
     summary: "the longest time for one request (default: as configured, or 5s)",
   },
+  {
+    name: "user",
+    value: "NAME",
+    summary: "log in; the password is typed, or in KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE",
+  },
   { name: "output", short: "o", value: "plain|json", summary: "the format of results (default: plain)" },
   { name: "hex", summary: "read and print keys and values as hexadecimal digits" },
   { name: "base64", summary: "read and print keys and values as base64 digits" },
@@ -291,6 +296,7 @@ function settingsOf(values: ReadonlyMap<string, string | true>): Settings {
   return {
     configPath: text("config"),
     endpoints: text("endpoints"),
+    user: text("user"),
     timeoutMs: timeoutOf(text("timeout")),
     format,
     encoding,

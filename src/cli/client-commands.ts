@@ -1,3 +1,4 @@
+import { authCommands } from "./auth/auth-commands.ts";
 import type { Command } from "./context.ts";
 import { healthCommand } from "./health.ts";
 import { casCommand } from "./kv/cas.ts";
@@ -23,8 +24,10 @@ import { memberListCommand } from "./member/list.ts";
 import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
+import { roleCommands } from "./role/role-commands.ts";
 import { statusCommand } from "./status.ts";
 import { txnCommand } from "./transaction/txn.ts";
+import { userCommands } from "./user/user-commands.ts";
 import { watchCommand } from "./watch/watch.ts";
 
 /** The commands that read and change keys. */
@@ -67,5 +70,13 @@ export const clusterCommands: readonly Command[] = [
   leaderTransferCommand,
 ];
 
+/** The commands for users, roles and their permissions. */
+export const accessCommands: readonly Command[] = [...userCommands, ...roleCommands, ...authCommands];
+
 /** The commands that are also available at the interactive prompt of `repl` and `dev`. */
-export const clientCommands: readonly Command[] = [...keyCommands, ...lifetimeCommands, ...clusterCommands];
+export const clientCommands: readonly Command[] = [
+  ...keyCommands,
+  ...lifetimeCommands,
+  ...clusterCommands,
+  ...accessCommands,
+];

@@ -1,5 +1,5 @@
 import { parseCommandLine } from "./args.ts";
-import { clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
+import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
 import type { Command, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
@@ -20,6 +20,7 @@ const groups: readonly CommandGroup[] = [
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: clusterCommands },
+  { title: "Users and roles", commands: accessCommands },
   {
     title: "Backup and repair",
     commands: [snapshotSaveCommand, snapshotInspectCommand, snapshotRestoreCommand, doctorCommand],

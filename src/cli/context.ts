@@ -1,5 +1,5 @@
 import type { SnapshotSource } from "../backup/save.ts";
-import type { KVClient, SnapshotOptions } from "../client/kv-client.ts";
+import type { KVClient, KVClientOptions, SnapshotOptions } from "../client/kv-client.ts";
 import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
@@ -33,9 +33,16 @@ export interface Context {
    */
   openFile(path: string): OpenFile | undefined;
   /** Returns a client for these servers. With `clusterId`, the client accepts only servers of that cluster. */
-  openClient(servers: readonly Address[], timeoutMs: number, clusterId?: string): Promise<Client>;
+  openClient(
+    servers: readonly Address[],
+    timeoutMs: number,
+    clusterId?: string,
+    options?: KVClientOptions,
+  ): Promise<Client>;
   /** Asks the person at the terminal a question, and returns the answer. Call this only when stdin is a terminal. */
   ask(question: string): Promise<string>;
+  /** Like `ask`, but the terminal does not show the answer. Rejects with an Interruption after Ctrl-C. */
+  askSecret(question: string): Promise<string>;
   /**
    * Makes Ctrl-C and SIGTERM call `stop` instead of exiting the process. `stop` receives the exit status for the signal
    * (130 or 143). Returns a function that removes the handler.
@@ -84,6 +91,9 @@ export type Client = Pick<
   | "expire"
   | "persist"
   | "leases"
+  | "users"
+  | "roles"
+  | "auth"
   | "lock"
   | "elect"
   | "observe"
@@ -107,6 +117,11 @@ export interface Environment {
   readonly KVRAFT_ENDPOINTS?: string | undefined;
   /** The file that keeps the lines entered at the interactive prompt. When the variable is empty, no lines are kept. */
   readonly KVRAFT_HISTFILE?: string | undefined;
+  /** The user who logs in. The flag --user overrides this variable. */
+  readonly KVRAFT_USER?: string | undefined;
+  /** The password of this user, or the path of a file that contains it. */
+  readonly KVRAFT_PASSWORD?: string | undefined;
+  readonly KVRAFT_PASSWORD_FILE?: string | undefined;
   readonly XDG_CONFIG_HOME?: string | undefined;
   readonly XDG_STATE_HOME?: string | undefined;
 }
@@ -203,6 +218,7 @@ export type Encoding = "bytes" | "hex" | "base64";
 export interface Settings {
   readonly configPath: string | undefined;
   readonly endpoints: string | undefined;
+  readonly user?: string | undefined;
   readonly timeoutMs: number | undefined;
   readonly format: "plain" | "json";
   readonly encoding: Encoding;

@@ -3,6 +3,7 @@ import { homedir } from "node:os";
 import { createInterface } from "node:readline";
 import { givenFileChunks, openGivenFile, readGivenFile } from "../env/read-given-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import { askSecret } from "./auth/ask-secret.ts";
 import type { Context, Input, Output } from "./context.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 import { exitStatus } from "./exit-status.ts";
@@ -24,11 +25,12 @@ export function processContext(): Context {
     },
     // Import the client library lazily, so that commands without a client, such as `help`, start faster when run from
     // source.
-    openClient: async (servers, timeoutMs, clusterId) => {
+    openClient: async (servers, timeoutMs, clusterId, options) => {
       const { clientEndsOf, makeKVClient } = await import("../client/kv-client.ts");
-      return makeKVClient(clientEndsOf(servers), { timeoutMs, ...(clusterId && { clusterId }) });
+      return makeKVClient(clientEndsOf(servers), { ...options, timeoutMs, ...(clusterId && { clusterId }) });
     },
     ask,
+    askSecret,
     onInterrupt,
   };
 }

@@ -1,5 +1,6 @@
 import { defaultTimeoutMs } from "../config/config.ts";
 import { formatAddress } from "../lib/address.ts";
+import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
 import { resolveEndpoints } from "./endpoints.ts";
 import { failedOutcomeOf } from "./exit-status.ts";
@@ -17,7 +18,12 @@ export async function withClient(
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
   const { servers, timeoutMs, clusterId, source } = await resolveEndpoints(context, settings);
-  const client = await context.openClient(servers, timeoutMs, clusterId);
+  const client = await context.openClient(
+    servers,
+    timeoutMs,
+    clusterId,
+    await loginOptions(context, settings),
+  );
   try {
     return await run(client, timeoutMs);
   } catch (error) {

@@ -1,7 +1,9 @@
 import { type DecidedStatus, isDecided, type Status, statusOf } from "../kv/result-status.ts";
 import { type Address, parseAddress } from "../lib/address.ts";
+import { fromUtf8 } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
+import { printable } from "../rpc/printable.ts";
 import { type AnswerHead, decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 
 /** The result of one attempt to send a request: an answer of the servers, or a failure. */
@@ -10,10 +12,12 @@ export type Reply<Payload> =
       AnswerHead,
       "ageMs"
     >)
-  | ({ readonly kind: "answer"; readonly status: Exclude<DecidedStatus, "OK"> } & Pick<
-      AnswerHead,
-      "ageMs" | "revision"
-    >)
+  | ({
+      readonly kind: "answer";
+      readonly status: Exclude<DecidedStatus, "OK">;
+      /** Only with ErrUsers: why the change was not made. */
+      readonly reason?: string;
+    } & Pick<AnswerHead, "ageMs" | "revision">)
   | Failure;
 
 export interface Failure {
@@ -55,6 +59,8 @@ export function replyOf<Payload>(
     if (isDecided(status)) {
       const head = decodeAnswerHead(reader);
       const { ageMs, revision } = head;
+      if (status === "ErrUsers")
+        return { kind: "answer", status, revision, reason: printable(fromUtf8(reader.rest())) };
       return status === "OK"
         ? { kind: "answer", status, payload: by.read(reader, head), ageMs }
         : { kind: "answer", status, ageMs, revision };
@@ -75,6 +81,11 @@ export function replyOf<Payload>(
     if (!(error instanceof DecodeError)) throw error;
     return unreachable(true, `The server's reply cannot be read: ${error.message}`, false);
   }
+}
+
+/** Whether the server has refused the user. Then it is useless to wait, or to ask other servers. */
+export function isDenial({ code }: Failure): boolean {
+  return code === "ErrUnauthenticated" || code === "ErrPermission";
 }
 
 function unreachable(mayBeProposed: boolean, text: string, isLate: boolean): Failure {

@@ -2,6 +2,7 @@ import { encodeCommand } from "../kv/command.ts";
 import type { SessionStamp } from "../kv/command-head.ts";
 import { transactionDepthMax, transactionPartsMax } from "../kv/state-limits.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
+import type { UserChange } from "../kv/users/user-change.ts";
 import type { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { type Method, method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
@@ -19,6 +20,7 @@ export type Change =
       /** True when the caller needs only the revision, and not the results of the operations. */
       readonly ignoresResults?: boolean;
     }
+  | { readonly type: "users"; readonly change: UserChange }
   /** Removes the history before `revision`. 0 stands for the present revision. */
   | { readonly type: "compact"; readonly revision: number };
 
@@ -61,6 +63,7 @@ export function encodeChange(body: ByteWriter, change: Change, session: SessionS
     encodeCommand(body, { type, ...head, key: bytesOf(change.key), value: bytesOf(change.value) });
   else if (type === "delete") encodeCommand(body, { type, ...head, key: bytesOf(change.key) });
   else if (type === "transaction") encodeCommand(body, { type, ...head, transaction: change.transaction });
+  else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
   else encodeCommand(body, { type, ...head, revision: change.revision });
 }
 

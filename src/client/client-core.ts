@@ -20,6 +20,8 @@ import { LeaderCalls } from "./leader-calls.ts";
 import { LeaderSearch } from "./leader-search.ts";
 import { withLockCondition } from "./lock/while-held.ts";
 import { ReadWindow } from "./read-window.ts";
+import { ConnectionLogin } from "./users/connection-login.ts";
+import { Credentials } from "./users/credentials.ts";
 import { WriteQueue } from "./write-queue.ts";
 
 export class ClientCore {
@@ -27,6 +29,8 @@ export class ClientCore {
   /** The default timeout of a call, in ms. */
   readonly timeoutMs: number;
   readonly cluster: ExpectedCluster;
+  /** Undefined for a client that does not log in. */
+  readonly credentials: Credentials | undefined;
   readonly search: LeaderSearch;
   readonly calls: LeaderCalls;
   readonly reads: ReadWindow;
@@ -40,6 +44,8 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
+  /** One function for each running `onOwnConnections`. It closes those connections. */
+  readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
@@ -50,7 +56,8 @@ export class ClientCore {
     this.cluster = new ExpectedCluster(
       checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,
     );
-    for (const end of ends) end.expectCluster(this.cluster);
+    this.credentials = Credentials.of(options);
+    for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address));
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();
@@ -79,9 +86,25 @@ export class ClientCore {
    */
   endOf(address: Address, options: ClientEndOptions = {}): ClientEnd {
     const end = newClientEnd(address, this.env, noId, options);
-    end.expectCluster(this.cluster);
+    this.#adopt(end);
     if (this.#isClosed) void end.close();
     return end;
+  }
+
+  /** Lets `run` send requests on new connections that no other call uses, and closes them afterwards. */
+  async onOwnConnections<T>(run: (calls: LeaderCalls) => Promise<T>): Promise<T> {
+    const ends = [...new Set([this.search.current, ...this.search.ends])].map(({ address }) =>
+      this.endOf(address),
+    );
+    const search = new LeaderSearch(ends, attemptTimeoutMs, (address) => this.endOf(address));
+    const calls = new LeaderCalls({ clock: this.env.clock, search, timeoutMs: this.timeoutMs });
+    const close = () => {
+      this.#closers.delete(close);
+      calls.close();
+      return Promise.all(search.ends.map((end) => end.close()));
+    };
+    this.#closers.add(close);
+    return run(calls).finally(close);
   }
 
   checkOpen(what: string): void {
@@ -94,7 +117,14 @@ export class ClientCore {
     this.reads.close();
     this.calls.close();
     this.#writes.close();
-    await Promise.all(this.search.ends.map((end) => end.close()));
+    const others = [...this.#closers].map((close) => close());
+    await Promise.all([...this.search.ends.map((end) => end.close()), ...others]);
+  }
+
+  /** Binds a connection to the cluster and the user of this client. */
+  #adopt(end: ClientEnd): void {
+    end.expectCluster(this.cluster);
+    end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);
   }
 }
 

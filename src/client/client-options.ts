@@ -1,7 +1,21 @@
 import type { Clock } from "../env/clock.ts";
 import type { Dialer } from "../env/net.ts";
 
-export interface KVClientOptions {
+/** How a client logs in. The client also works while users are off, so programs can get their passwords first. */
+export interface LoginOptions {
+  /** The name of a user. Needs `password`. The client gets and renews its tokens by itself. */
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+  /** A token from `auth.login`, instead of `user` and `password`. When it ends, calls reject with `ErrUnauthenticated`. */
+  readonly token?: string | undefined;
+  /**
+   * Whether a client without `user` and `token` logs in with the name in its TLS certificate. Default: true if the client
+   * has a certificate.
+   */
+  readonly usesCertificate?: boolean | undefined;
+}
+
+export interface KVClientOptions extends LoginOptions {
   /**
    * The time limit of a call, in ms. Each call can override it. Default: the `timeout` of the configuration file. If
    * there is none, 5000.

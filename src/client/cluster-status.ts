@@ -6,26 +6,32 @@ import type { ClientEnd } from "../rpc/client-end.ts";
 import { method } from "../rpc/method.ts";
 import { printable } from "../rpc/printable.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
-import { replyOf } from "./call-reply.ts";
+import { isDenial, replyOf } from "./call-reply.ts";
+import { KVError } from "./kv-error.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { displacedOf, type NodeStatus, nodeStatusOf, withoutKnown } from "./node-status.ts";
 
 /** Asks every known server for its status. `timeoutMs` is the time limit of each request. */
 export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Promise<NodeStatus[]> {
   const { ends } = search;
-  const nodes = await Promise.all(ends.map((end) => statusOf(end, timeoutMs)));
+  const denials: KVError[] = [];
+  const nodes = await Promise.all(ends.map((end) => statusOf(end, timeoutMs, denials)));
   for (const end of ends) search.heard(end);
   const others = search.ends.filter((end) => !ends.includes(end));
-  const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs)));
+  const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs, denials)));
   const all = [...nodes, ...withoutKnown(more, nodes)];
+  // A single server may refuse only because it lags, and does not know the user yet.
+  if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
   return [...all, ...displacedOf(all)];
 }
 
-async function statusOf(end: ClientEnd, timeoutMs: number): Promise<NodeStatus> {
+async function statusOf(end: ClientEnd, timeoutMs: number, denials: KVError[]): Promise<NodeStatus> {
   const address = formatAddress(end.address);
   const encode = (body: ByteWriter) => encodeRequestHead(body, timeoutMs);
   const result = await end.call(method.status, encode, timeoutMs);
   const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
+  if (reply.kind === "failure" && isDenial(reply))
+    denials.push(new KVError("refused", reply.code, reply.text));
   if (reply.kind === "failure") return { address, reachable: false, error: reply.text };
   try {
     return nodeStatusOf(address, reply.status === "OK" ? reply.payload : "{}");

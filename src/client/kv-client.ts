@@ -20,8 +20,8 @@ import { method } from "../rpc/method.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
-import { attemptTimeoutMs, statusTimeoutMs } from "./client-limits.ts";
-import type { ClientEnv, KVClientOptions } from "./client-options.ts";
+import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
+import type { ClientEnv, KVClientOptions, LoginOptions } from "./client-options.ts";
 import { statusOfAll } from "./cluster-status.ts";
 import { type Comparable, type Comparison, compare } from "./comparisons.ts";
 import { type BatchChange, valueBytes } from "./compound-writes.ts";
@@ -58,19 +58,25 @@ import type {
   ReadyTransaction,
   ThenResult,
 } from "./transaction-builder.ts";
+import { Auth, type Token } from "./users/client-auth.ts";
+import { type PermittedKeys, Roles } from "./users/client-roles.ts";
+import { Users } from "./users/client-users.ts";
 import { ClientWatches } from "./watch/client-watches.ts";
 import { type FollowUpdate, follow } from "./watch/follow.ts";
 import type { Watch } from "./watch/open-watch.ts";
 import type { WatchEvent, WatchUpdate } from "./watch/watch-event.ts";
 import type { FollowOptions, WatchOptions } from "./watch/watch-options.ts";
 
+export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export { ClientEnd } from "../rpc/client-end.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
 export type { GivenServers } from "./given-options.ts";
 export type { Outcome } from "./kv-error.ts";
+export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type {
+  Auth,
   BatchChange,
   CallOptions,
   ClientEnv,
@@ -98,6 +104,7 @@ export type {
   ListedLease,
   Lock,
   LockOptions,
+  LoginOptions,
   MemberChange,
   MemberList,
   MemberReference,
@@ -106,11 +113,13 @@ export type {
   NextValue,
   NodeStatus,
   Operation,
+  PermittedKeys,
   Previous,
   PutOptions,
   RangeOptions,
   ReadOptions,
   ReadyTransaction,
+  Roles,
   Scan,
   ScannedRecord,
   ScanOptions,
@@ -118,6 +127,8 @@ export type {
   Stale,
   StaleOptions,
   ThenResult,
+  Token,
+  Users,
   VersionsOptions,
   Watch,
   WatchEvent,
@@ -170,6 +181,12 @@ export function makeKVClient(
 export class KVClient extends KeyClient {
   /** Low-level lease calls: grant, renew, revoke and list. For a lease that is renewed automatically, use `lease()`. */
   readonly leases: Leases;
+  /** Adds, changes and lists users. */
+  readonly users: Users;
+  /** Adds, changes and lists roles, which give users their permissions. */
+  readonly roles: Roles;
+  /** Turns users on and off, and makes tokens. */
+  readonly auth: Auth;
   readonly #core: ClientCore;
   readonly #ownLeases: OwnLeases;
   readonly #spareKeys = new SpareKeys();
@@ -183,6 +200,9 @@ export class KVClient extends KeyClient {
     super(core);
     this.#core = core;
     this.leases = new Leases(core);
+    this.users = new Users(core);
+    this.roles = new Roles(core);
+    this.auth = new Auth(core);
     this.#ownLeases = new OwnLeases(core, this.leases);
     this.#watches = new ClientWatches(core);
     this.#members = new MemberCalls(core.calls, core.timeoutMs);
@@ -205,6 +225,7 @@ export class KVClient extends KeyClient {
    *
    * - `ErrCompacted`: the next events are not kept any more. `oldestRevision` is the lowest possible `from`.
    * - `ErrBusy`: the client has 20,000 watches already, or the server has 100,000.
+   * - `ErrPermission`, `ErrUnauthenticated`: the user may not read the keys any more, or cannot log in any more.
    * - `Deadline`: the watch did not start within its time limit.
    * - `Unreachable`: all known servers belong to another cluster now.
    * - `Aborted`, `Closed`: the signal was aborted, or the client was closed.
@@ -285,11 +306,16 @@ export class KVClient extends KeyClient {
    * Asks every known server for its status. The result lists the configured servers first, in order, followed by the
    * members that the client has discovered. A server that does not answer within a second has `reachable: false`, and
    * `error` says why. A member is also reported as unreachable when a different node answers at its address. Rejects only
-   * when the client is closed.
+   * when the client is closed, or when most servers that answer refuse its login.
    */
   async status(): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");
-    const nodes = await statusOfAll(this.#core.search, Math.min(statusTimeoutMs, this.#core.timeoutMs));
+    const { search, credentials, env, timeoutMs } = this.#core;
+    const needsHash = credentials?.next(env.clock.monotonicMs()).type === "password";
+    const nodes = await statusOfAll(
+      search,
+      Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, timeoutMs),
+    );
     this.#core.checkOpen("ask for the status");
     return nodes;
   }

@@ -51,12 +51,16 @@ export function ignoreKVError(error: unknown): void {
 }
 
 /** Returns the KVError for a write that was committed, but whose result is an error status such as `ErrNotNumber`. */
-export function failureOf(name: string, status: Exclude<DecidedStatus, "OK">): KVError {
+export function failureOf(name: string, status: Exclude<DecidedStatus, "OK">, reason?: string): KVError {
   if (status === "ErrResultGone") {
     const text = `The servers have applied the attempt to ${name} earlier, and do not keep its result any more`;
     return new KVError("done", status, text);
   }
-  return new KVError("done", status, `Cannot ${name}, and nothing was changed: ${reasons[status]}`);
+  const text = `Cannot ${name}, and nothing was changed: ${reason || reasons[status]}`;
+  // For the caller, it makes no difference whether the permission was missing before or after the proposal.
+  return status === "ErrPermissionLost"
+    ? new KVError("refused", "ErrPermission", text)
+    : new KVError("done", status, text);
 }
 
 const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = {

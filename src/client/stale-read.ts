@@ -4,7 +4,7 @@ import { method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { encodeRequestHead, isStale, withLife } from "../rpc/request.ts";
 import type { CallOptions } from "./call-options.ts";
-import { replyOf } from "./call-reply.ts";
+import { isDenial, replyOf } from "./call-reply.ts";
 import { attemptTimeoutMs, connectPatienceMs } from "./client-limits.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 import { KVError } from "./kv-error.ts";
@@ -50,6 +50,7 @@ export async function readStale<T>(
     const result = await end.call(method.get, write(timeoutMs), timeoutMs, connectPatienceMs);
     const reply = replyOf(result, { read: decode });
     if (reply.kind === "failure") {
+      if (isDenial(reply)) throw new KVError("refused", reply.code, reply.text);
       why = reply.text;
       continue;
     }

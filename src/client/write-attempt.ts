@@ -102,8 +102,9 @@ export class Attempt implements PendingCall {
   }
 
   write(body: ByteWriter): void {
+    // After a new login, the connection sends a refused attempt again.
+    if (!this.wasEncoded) this.asked.openAttempts++;
     this.wasEncoded = true;
-    this.asked.openAttempts++;
     this.#sender.encode(body, this);
   }
 

@@ -395,7 +395,7 @@ function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> 
   // that needs only the revision.
   else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
     resolve(reply.revision);
-  else reject(failureOf(name, reply.status));
+  else reject(failureOf(name, reply.status, reply.reason));
 }
 
 /** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */

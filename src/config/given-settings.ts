@@ -17,7 +17,13 @@ export interface GivenSetting {
 
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
-const clientVariables: readonly string[] = ["KVRAFT_ENDPOINTS", "KVRAFT_HISTFILE"];
+const clientVariables: readonly string[] = [
+  "KVRAFT_ENDPOINTS",
+  "KVRAFT_HISTFILE",
+  "KVRAFT_USER",
+  "KVRAFT_PASSWORD",
+  "KVRAFT_PASSWORD_FILE",
+];
 /**
  * Environment variables that `kvraft lock`, `elect` and `watch` set for their child process. The child may be kvraft itself,
  * which must not report these variables as unknown settings.

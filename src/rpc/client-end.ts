@@ -7,6 +7,7 @@ import type { ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Histogram } from "../lib/histogram.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
+import type { CallGate } from "./call-gate.ts";
 import type { Connection, ConnectionOwner } from "./connection.ts";
 import { type DialOutcome, dial } from "./dial.ts";
 import type { ExpectedCluster } from "./expected-cluster.ts";
@@ -79,6 +80,8 @@ export class ClientEnd {
   readonly address: Address;
   /** Called when the connection has become silent: several checks in a row have found no sign of life from the peer. */
   onSilent: () => void = () => {};
+  /** Set by a client that logs in. */
+  gate: CallGate | undefined = undefined;
   #cluster: ExpectedCluster | undefined = undefined;
   readonly #name: string;
   readonly #env: ClientEndEnv;
@@ -242,6 +245,13 @@ export class ClientEnd {
     const id = this.#calls.add(call);
     if (this.#connection?.isSilent === false) this.#request(this.#connection, id, call);
     else this.#dial(this.#connectTimeoutMs);
+  }
+
+  /** Sends the calls that `gate` has held back. With `refusal`, they get that result instead. */
+  release(refusal?: CallResult): void {
+    if (refusal !== undefined) for (const call of this.#calls.takeWhere(false)) call.resolve(refusal);
+    else if (this.isReady) this.#sendWaiting(this.#connection!);
+    else if (this.#calls.size > 0) this.#dial(this.#connectTimeoutMs);
   }
 
   /**
@@ -430,8 +440,8 @@ export class ClientEnd {
 
   /** The callbacks for an established connection. They handle replies, messages from the server, and disconnects. */
   readonly #owner: ConnectionOwner<undefined> = {
-    frame: (_, frame) => {
-      if (frame.kind === frameKind.reply) this.#answered(frame);
+    frame: (connection, frame) => {
+      if (frame.kind === frameKind.reply) this.#answered(connection, frame);
       else if (frame.kind === frameKind.message && frame.method === method.servers)
         this.#servers = frame.reader().text(helloServersBytesMax);
       else this.#options.onFrame?.(frame);
@@ -440,9 +450,14 @@ export class ClientEnd {
     closed: (connection, closing) => this.#lost(connection, closing),
   };
 
-  #answered(frame: Frame): void {
+  #answered(connection: Connection<undefined>, frame: Frame): void {
     // If the call has already timed out, it is no longer in `#calls`, and the reply is ignored.
-    this.#calls.take(frame.requestId)?.resolve({ ok: true, body: frame.body() });
+    const call = this.#calls.take(frame.requestId);
+    if (call === undefined) return;
+    const body = frame.body();
+    if (this.gate?.repeats(call, body) !== true) return call.resolve({ ok: true, body });
+    call.offset = -1;
+    this.#request(connection, this.#calls.add(call), call);
   }
 
   #lost(connection: Connection<undefined>, closing: Closing): void {
@@ -480,6 +495,8 @@ export class ClientEnd {
 
   /** Encodes `call` as a request frame and schedules a flush. Fails the call if the frame cannot be queued. */
   #request(connection: Connection<undefined>, id: number, call: PendingCall): void {
+    call.deadlineAt = call.startedAt + call.timeoutMs;
+    if (this.gate?.holds(call) === true) return;
     const offset = connection.link.outgoingOffset;
     const body = connection.begin(frameKind.request, call.method, id);
     if (body === undefined) {
@@ -504,7 +521,6 @@ export class ClientEnd {
     }
     connection.end();
     call.offset = offset;
-    call.deadlineAt = call.startedAt + call.timeoutMs;
     this.#checkLater();
     this.#flushSoon();
   }
@@ -521,9 +537,10 @@ export class ClientEnd {
   #expired(call: PendingCall): void {
     const { timeoutMs, connectMs } = call;
     const wasSent = call.offset >= 0;
-    const ms = Math.round(wasSent ? timeoutMs : connectMs);
-    const text = `${this.#name} ${wasSent ? "did not answer" : "has no connection"} within ${ms} ms`;
-    call.resolve(failure(wasSent || connectMs === timeoutMs ? "deadline" : "dialling", wasSent, text));
+    const isConnected = wasSent || this.isReady;
+    const ms = Math.round(isConnected ? timeoutMs : connectMs);
+    const text = `${this.#name} ${isConnected ? "did not answer" : "has no connection"} within ${ms} ms`;
+    call.resolve(failure(isConnected || connectMs === timeoutMs ? "deadline" : "dialling", wasSent, text));
   }
 }
 

@@ -180,6 +180,9 @@ export class FakeClient implements Client {
   declare expire: Client["expire"];
   declare persist: Client["persist"];
   declare leases: Client["leases"];
+  declare users: Client["users"];
+  declare roles: Client["roles"];
+  declare auth: Client["auth"];
   declare watch: Client["watch"];
   declare lock: Client["lock"];
   declare elect: Client["elect"];
@@ -293,6 +296,10 @@ export class World implements Context {
   openFile(path: string) {
     const content = this.files.get(path);
     return content && { bytes: content.length, chunks: [content] };
+  }
+
+  askSecret(question: string): Promise<string> {
+    return this.ask(question);
   }
 
   async ask(question: string): Promise<string> {

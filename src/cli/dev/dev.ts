@@ -3,6 +3,7 @@ import type { DiskLock } from "../../env/disk.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
+import { loginOptions } from "../auth/login-options.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
@@ -78,7 +79,12 @@ async function runCluster(
     await cluster.listen();
     reservation.release();
     const timeoutMs = call.settings.timeoutMs ?? defaultTimeoutMs;
-    const client = await context.openClient(plan.servers, timeoutMs, plan.clusterId);
+    const client = await context.openClient(
+      plan.servers,
+      timeoutMs,
+      plan.clusterId,
+      await loginOptions(context, call.settings),
+    );
     try {
       await awaitLeader(context, client, cluster, plan.dataDir);
       return await runRepl(context, client, call.settings);

@@ -154,6 +154,7 @@ export class ReplSession {
       openFile: (path) => this.#context.openFile(path),
       openClient: () => Promise.resolve(this.#client),
       ask: (question) => terminal!.ask(question),
+      askSecret: (question) => this.#context.askSecret(question),
       onInterrupt: (stop) => {
         if (terminal === undefined) return this.#context.onInterrupt(stop);
         this.#interrupt = stop;

@@ -3,6 +3,7 @@ import { clientWatchesMax, tooManyWatchesText, type WatchOrder } from "../../kv/
 import { type Address, formatAddress } from "../../lib/address.ts";
 import { method } from "../../rpc/method.ts";
 import { timeoutOf } from "../call-options.ts";
+import type { Failure } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
@@ -106,7 +107,9 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     if (notice.type === "progress") return this.#watches.get(notice.id)?.takeProgress();
     if (notice.type === "end") {
       const { retryable, code, text, oldestRevision } = notice.failure;
-      if (retryable) return this.failed(`${this.#server}: ${text}`, false);
+      // The next connection logs in again. If that fails, `denied` ends the watches.
+      const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
+      if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`, false);
       return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
     }
     for (const id of notice.ids) {
@@ -115,6 +118,12 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
       this.#starting.delete(watch);
       watch.takePage(notice.page);
     }
+  }
+
+  denied({ code, text }: Failure): void {
+    void this.#connection?.close();
+    this.#connection = undefined;
+    for (const watch of this.#watches.values()) watch.finish(new KVError("refused", code, text));
   }
 
   works(): void {

@@ -6,7 +6,7 @@ import type { ClientEnd } from "../../rpc/client-end.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
-import { type Failure, replyOf } from "../call-reply.ts";
+import { type Failure, isDenial, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
@@ -38,6 +38,8 @@ export interface WatchConnectionOwner {
   works(): void;
   /** Called when the connection has failed; the owner must close it. `isForeign`: the server belongs to another cluster. */
   failed(reason: string, isForeign: boolean): void;
+  /** Called when the server has refused the login; the owner must close the connection. */
+  denied(failure: Failure): void;
 }
 
 /**
@@ -131,6 +133,7 @@ export class WatchConnection {
       read: (payload) => ({ requests: payload.varint(), notices: payload.varint() }),
     });
     if (reply.kind === "failure") {
+      if (isDenial(reply)) return this.#owner.denied(reply);
       const tooOld = `${this.#name} is older than version 0.4.0; upgrade the servers`;
       return this.#owner.failed(reply.code === "NoKeyValue" ? tooOld : reply.text, false);
     }

@@ -54,7 +54,7 @@ export interface UsersView {
 /** The maximum length of a password, in bytes. It limits the memory of the logins that wait. */
 export const passwordBytesMax = 1024;
 /** The maximum length of a token, in bytes. The tokens of this version have 64. */
-const tokenBytesMax = 1024;
+export const tokenBytesMax = 1024;
 const types = ["password", "token", "certificate"] as const;
 
 export function encodeCredential(writer: ByteWriter, credential: Credential): void {

@@ -1,0 +1,59 @@
+import type { Call, Client, Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { printDone } from "../output.ts";
+import { withClient } from "../with-client.ts";
+
+type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &
+  Partial<Omit<Command, "run">>;
+
+/** Checks the arguments before a password is asked for, and returns the work of the command. */
+type Prepare<Result> = (
+  call: Call,
+  context: Context,
+  command: Command,
+) => (client: Client) => Promise<Result>;
+
+/** Makes a command that changes the users or roles, and prints OK. */
+export function changingCommand(description: Description, prepare: Prepare<void>): Command {
+  const details = [
+    description.details,
+    "",
+    "Exit status:",
+    "  0  the change is in force",
+    "  1  the change does not fit the present users and roles",
+    "  4  the login failed, or the user may not make this change",
+  ].join("\n");
+  return commandOf({ ...description, details }, prepare, (_, context, { settings }) => {
+    printDone(context, settings, "OK", { ok: true });
+    return exitStatus.done;
+  });
+}
+
+/** Makes a command that prints the text that its work returns. Undefined means that the user or role does not exist. */
+export function showingCommand(description: Description, prepare: Prepare<string | undefined>): Command {
+  return commandOf(description, prepare, (text, { stdout, stderr }) => {
+    if (text === undefined) stderr.write(`${description.name.split(" ")[0]} not found\n`);
+    else stdout.write(text);
+    return text === undefined ? exitStatus.negative : exitStatus.done;
+  });
+}
+
+/** By default, the command takes one argument for each `<word>` of its usage. */
+function commandOf<Result>(
+  description: Description,
+  prepare: Prepare<Result>,
+  print: (result: Result, context: Context, call: Call) => number,
+): Command {
+  const count = description.usage.split("<").length - 1;
+  const command: Command = {
+    argumentsMin: count,
+    argumentsMax: count,
+    flags: [],
+    ...description,
+    run: async (context, call) => {
+      const work = prepare(call, context, command);
+      return withClient(context, call.settings, async (client) => print(await work(client), context, call));
+    },
+  };
+  return command;
+}

@@ -1,0 +1,62 @@
+import type { LoginOptions } from "../../client/client-options.ts";
+import { nameBytesMax } from "../../kv/users/user-change.ts";
+import { passwordBytesMax } from "../../kv/users/user-messages.ts";
+import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Context, Settings } from "../context.ts";
+
+/**
+ * Returns the user of --user or KVRAFT_USER with the password, or no options without a user. The password comes from
+ * KVRAFT_PASSWORD, from the file KVRAFT_PASSWORD_FILE, or from the terminal. Throws a KvraftError that shows no secret.
+ */
+export async function loginOptions(context: Context, settings: Settings): Promise<LoginOptions> {
+  const user = settings.user ?? (context.environment.KVRAFT_USER || undefined);
+  if (user === undefined) return {};
+  return { user: nameArgument("user", user), password: await passwordOf(context, user) };
+}
+
+async function passwordOf(context: Context, user: string): Promise<string> {
+  const { KVRAFT_PASSWORD: password, KVRAFT_PASSWORD_FILE: path } = context.environment;
+  const fail = (why: string) => new KvraftError("USAGE", `Cannot log in as ${JSON.stringify(user)}: ${why}`);
+  if (password && path)
+    throw fail("KVRAFT_PASSWORD and KVRAFT_PASSWORD_FILE are both set; unset one of them");
+  if (password) return usablePassword(password, "in KVRAFT_PASSWORD");
+  if (path) {
+    const content = await context.readFile(path, passwordBytesMax + "\r\n".length);
+    if (content === undefined)
+      throw fail(`the file ${JSON.stringify(path)} of KVRAFT_PASSWORD_FILE does not exist`);
+    return passwordIn(content, `in ${JSON.stringify(path)}`);
+  }
+  if (!context.stdin.isTerminal)
+    throw fail(
+      "there is no password, and stdin is not a terminal; set KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE",
+    );
+  return usablePassword(await context.askSecret(`Password of ${user}: `), "that was typed");
+}
+
+/** Returns the password in a file or a pipe. A line break at the end is not a part of it. */
+export function passwordIn(content: Bytes, source: string): string {
+  return usablePassword(fromUtf8(content).replace(/\r?\n$/, ""), source);
+}
+
+export function usablePassword(password: string, source: string): string {
+  const fail = (why: string) => new KvraftError("USAGE", `Cannot use the password ${source}: ${why}`);
+  if (password === "") throw fail("it is empty");
+  // The runtime replaces all invalid bytes by this character, so different passwords would become equal.
+  if (password.includes("\ufffd")) throw fail("it is not valid UTF-8 text");
+  if (password.includes("\n")) throw fail("it has more than one line");
+  if (toUtf8(password).length > passwordBytesMax) throw fail(`it has more than ${passwordBytesMax} bytes`);
+  return password;
+}
+
+/** Checks a name from the command line. Other tools take NAME:PASSWORD, so the error does not repeat the name. */
+export function nameArgument(what: "user" | "role", name = ""): string {
+  const fail = (why: string) => new KvraftError("USAGE", `Cannot use the name of the ${what}: ${why}`);
+  const bytes = toUtf8(name).length;
+  if (bytes === 0 || bytes > nameBytesMax) throw fail(`found ${bytes} bytes, wanted 1 to ${nameBytesMax}`);
+  if (what === "user" && name.includes(":"))
+    throw fail(
+      "it has a colon; give only the name, because other programs can see a password in the arguments",
+    );
+  return name;
+}

@@ -1,0 +1,57 @@
+/** Permissions as `role grant` reads them. `role show` prints the same words, so that a line can be copied. */
+import type { Role, RolePermission } from "../../client/kv-client.ts";
+import { accesses } from "../../kv/users/user-change.ts";
+import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Flag, Settings, Syntax } from "../context.ts";
+import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
+import { decodeArgument, encodeText, jsonField, jsonLine } from "../output.ts";
+import { quoteWord } from "../prompt/quoting.ts";
+
+export const permissionFlags: readonly Flag[] = [
+  prefixFlag,
+  { name: "range", summary: "followed by START END: the keys from START up to but not including END" },
+  { name: "start", value: "KEY", summary: "this key and all keys after it", takesBytes: true },
+];
+
+/** Reads the permission after the name of the role. Throws a UsageError. */
+export function permissionArgument(call: Call, command: Syntax): RolePermission {
+  const [, word = "", ...rest] = call.positionals;
+  const access = accesses.find((each) => each === word);
+  if (access === undefined)
+    throw usageError(`The access is ${JSON.stringify(word)}, must be read, write or readwrite`, command);
+  const { flags, settings } = call;
+  const keysWanted = flags.has("range") ? 2 : 1 - flags.size;
+  if (flags.size > 1 || rest.length !== keysWanted)
+    throw usageError(
+      `${command.name} needs exactly one of: KEY, --prefix P, --range START END, --start KEY`,
+      command,
+    );
+  const [key, end] = rest.map((text) => decodeArgument(text, settings.encoding, "key"));
+  if (key === undefined) {
+    const prefix = bytesFlag(call, "prefix");
+    return prefix === undefined ? { access, start: bytesFlag(call, "start")! } : { access, prefix };
+  }
+  if (end === undefined) return { access, key };
+  if (compareBytes(key, end) < 0) return { access, start: key, end };
+  const [from, to] = rest.map((text) => JSON.stringify(text));
+  throw usageError(`The range from ${from} to ${to} has no keys; wanted a START before the END`, command);
+}
+
+export function permissionLines({ permissions }: Role, { encoding }: Settings): string[] {
+  const word = (key: Bytes) =>
+    encoding === "bytes" || key.length === 0 ? quoteWord(key) : encodeText(key, encoding);
+  const keysOf = (permission: RolePermission) => {
+    if ("key" in permission) return word(permission.key);
+    if ("prefix" in permission) return `--prefix ${word(permission.prefix)}`;
+    const { start, end } = permission;
+    return end === undefined ? `--start ${word(start)}` : `--range ${word(start)} ${word(end)}`;
+  };
+  return permissions.map((permission) => `${permission.access} ${keysOf(permission)}\n`);
+}
+
+export function roleJsonLine({ name, permissions }: Role, { encoding }: Settings): string {
+  const fieldsOf = ({ access, ...keys }: RolePermission) =>
+    Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
+  return jsonLine({ name, permissions: permissions.map(fieldsOf) });
+}

@@ -1,0 +1,112 @@
+import type { User } from "../../client/kv-client.ts";
+import { changingCommand, showingCommand } from "../auth/admin-command.ts";
+import { nameArgument } from "../auth/login-options.ts";
+import type { Call, Client, Command } from "../context.ts";
+import { jsonLine } from "../output.ts";
+import { permissionLines } from "../role/permission-words.ts";
+import { commandWithPassword } from "./new-password.ts";
+
+const add = commandWithPassword("add", {
+  name: "user add",
+  foreignNames: ["user create"],
+  summary: "Add a user",
+  details: "The new user may use no keys until kvraft user grant gives the user a role.",
+});
+
+const password = commandWithPassword("setPassword", {
+  name: "user password",
+  foreignNames: ["user passwd", "passwd"],
+  summary: "Change the password of a user",
+  details: "All logins and tokens of the user end. Every user may change their own password.",
+});
+
+const remove = changingCommand(
+  {
+    name: "user delete",
+    foreignNames: ["user remove", "user rm"],
+    summary: "Delete a user",
+    usage: "<user>",
+    details:
+      "All logins, tokens and watches of the user end. While users are on, the last administrator must stay.",
+    examples: ["kvraft user delete alice"],
+  },
+  ({ positionals }) => {
+    const user = nameArgument("user", positionals[0]);
+    return (client) => client.users.delete(user);
+  },
+);
+
+const list = showingCommand(
+  {
+    name: "user list",
+    foreignNames: ["users", "user ls"],
+    summary: "Print all users",
+    usage: "",
+    details: "Prints one line for each user: the name, a tab, and the roles, or - without a role.",
+    examples: ["kvraft user list"],
+  },
+  ({ settings }) =>
+    async (client) =>
+      (await client.users.list()).map(settings.format === "json" ? jsonLine : userLine).join(""),
+);
+
+const show = showingCommand(
+  {
+    name: "user show",
+    foreignNames: ["user get"],
+    summary: "Print the roles of a user, and their permissions",
+    usage: "<user>",
+    details: "Every user may ask for their own name. The exit status is 1 when the user does not exist.",
+    examples: ["kvraft user show alice"],
+  },
+  ({ positionals, settings }) => {
+    const name = nameArgument("user", positionals[0]);
+    return async (client) => {
+      const user = await client.users.show(name);
+      if (user === undefined) return undefined;
+      if (settings.format === "json") return jsonLine(user);
+      const lines = [`user ${name}, ${user.hasPassword ? "with" : "without"} a password\n`];
+      for (const roleName of user.roles) {
+        const role = await client.roles.show(roleName);
+        if (role !== undefined)
+          lines.push(`role ${roleName}\n`, ...permissionLines(role, settings).map((line) => `  ${line}`));
+      }
+      return lines.join("");
+    };
+  },
+);
+
+const grant = changingCommand(
+  {
+    name: "user grant",
+    foreignNames: ["user grant-role"],
+    summary: "Give a role to a user",
+    usage: "<user> <role>",
+    details: "The role admin always exists. Its users may use all keys, and administer the cluster.",
+    examples: ["kvraft user grant root admin"],
+  },
+  (call) => changeRoles("grant", call),
+);
+
+const revoke = changingCommand(
+  {
+    name: "user revoke",
+    foreignNames: ["user revoke-role"],
+    summary: "Take a role from a user",
+    usage: "<user> <role>",
+    details: "The change also holds for open connections and watches.",
+    examples: ["kvraft user revoke alice shop"],
+  },
+  (call) => changeRoles("revoke", call),
+);
+
+export const userCommands: readonly Command[] = [add, remove, list, show, password, grant, revoke];
+
+function changeRoles(verb: "grant" | "revoke", { positionals }: Call): (client: Client) => Promise<void> {
+  const [user, role] = [nameArgument("user", positionals[0]), nameArgument("role", positionals[1])];
+  return (client) => client.users[verb](user, role);
+}
+
+function userLine({ name, roles }: User): string {
+  return `${name}\t${roles.join(",") || "-"}\n`;
+}

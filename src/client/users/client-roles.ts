@@ -1,0 +1,112 @@
+import type { KeyRange } from "../../kv/key-range.ts";
+import { type Access, accesses } from "../../kv/users/user-change.ts";
+import { concatBytes } from "../../lib/bytes.ts";
+import type { CallOptions } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import type { GivenBytes } from "../given-bytes.ts";
+import { shown } from "../given-options.ts";
+import { type GivenRange, isRange, keyOf, rangeOf } from "../given-range.ts";
+import { checkName } from "./given-users.ts";
+import { changeUsers, checkComplete, pickFromUsers, readUsers } from "./user-calls.ts";
+import type { Role } from "./user-list.ts";
+
+/** The keys of a permission: one key or a range. `{prefix: ""}` means all keys. A permission from `show` fits, too. */
+export type PermittedKeys = GivenBytes | GivenRange | { readonly key: GivenBytes };
+
+/** The roles of the cluster. The calls need the same rights, and reject in the same way, as those of `client.users`. */
+export class Roles {
+  readonly #core: ClientCore;
+
+  constructor(core: ClientCore) {
+    this.#core = core;
+  }
+
+  /** Adds a role without permissions. */
+  async add(role: string, options: CallOptions = {}): Promise<void> {
+    await changeUsers(
+      this.#core,
+      "add the role",
+      { type: "add-role", role: checkName("role", role) },
+      options,
+    );
+  }
+
+  /** Deletes a role, and takes it from all users. */
+  async delete(role: string, options: CallOptions = {}): Promise<void> {
+    checkName("role", role);
+    await changeUsers(this.#core, "delete the role", { type: "delete-role", role }, options);
+  }
+
+  /**
+   * Lets the users of a role read or write keys. An empty or inverted range rejects with `ErrUsers`.
+   *
+   * @example
+   * await client.roles.grant("shop", "readwrite", { prefix: "shop/" });
+   */
+  grant(role: string, access: Access, keys: PermittedKeys, options: CallOptions = {}): Promise<void> {
+    return this.#change("grant", role, access, keys, options);
+  }
+
+  /**
+   * Takes back a grant for exactly these keys. When the promise resolves, only stale reads can still use the permission.
+   * Other permissions that cover the same keys stay.
+   */
+  revoke(role: string, access: Access, keys: PermittedKeys, options: CallOptions = {}): Promise<void> {
+    return this.#change("revoke", role, access, keys, options);
+  }
+
+  /** Returns all roles, sorted by name. */
+  async list(options: CallOptions = {}): Promise<readonly Role[]> {
+    const name = "list the roles";
+    return checkComplete(await readUsers(this.#core, name, options), name).roles;
+  }
+
+  /** Returns one role, or undefined when the role does not exist. Every user may ask for their own roles. */
+  async show(role: string, options: CallOptions = {}): Promise<Role | undefined> {
+    checkName("role", role);
+    return pickFromUsers(
+      this.#core,
+      "show the role",
+      ({ roles }) => roles.find(({ name }) => name === role),
+      options,
+    );
+  }
+
+  async #change(
+    verb: "grant" | "revoke",
+    role: string,
+    access: Access,
+    keys: PermittedKeys,
+    options: CallOptions,
+  ): Promise<void> {
+    if (accesses.indexOf(access) < 1)
+      throw new TypeError(`Cannot use ${shown(access)} as a kind of access: wanted read, write or readwrite`);
+    const permission = { role: checkName("role", role), access, range: permittedRange(keys) };
+    await changeUsers(
+      this.#core,
+      `${verb} the permission`,
+      { type: `${verb}-permission`, ...permission },
+      options,
+    );
+  }
+}
+
+/** Refuses unknown and undefined fields. Otherwise a typing error would grant more keys than the program has meant. */
+function permittedRange(keys: PermittedKeys): KeyRange {
+  if (!isRange(keys)) return rangeOfKey(keys as GivenBytes);
+  const names = Object.keys(keys)
+    .filter((name) => name !== "access")
+    .sort()
+    .join();
+  if (names === "key" && "key" in keys) return rangeOfKey(keys.key as GivenBytes);
+  if (["prefix", "start", "end", "end,start"].includes(names) && !Object.values(keys).includes(undefined))
+    return rangeOf(keys);
+  throw new TypeError(
+    'Cannot use these keys for a permission: wanted a key, {prefix}, {start} or {start, end}; {prefix: ""} is all keys',
+  );
+}
+
+function rangeOfKey(given: GivenBytes): KeyRange {
+  const start = keyOf(given);
+  return { start, end: concatBytes([start, Uint8Array.of(0)]) };
+}

@@ -1,0 +1,40 @@
+/** Checks the names and secrets that a program passes. No error shows a secret. */
+import { nameBytesMax } from "../../kv/users/user-change.ts";
+import { type Credential, passwordBytesMax, tokenBytesMax } from "../../kv/users/user-messages.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
+import type { LoginOptions } from "../client-options.ts";
+
+export function checkName(what: "user" | "role", name: unknown): string {
+  return checkText(`name of the ${what}`, name, nameBytesMax);
+}
+
+export function checkPassword(password: unknown): string {
+  return checkText("password", password, passwordBytesMax);
+}
+
+export function passwordCredential(user: unknown, password: unknown): Credential {
+  return { type: "password", user: checkName("user", user), password: checkPassword(password) };
+}
+
+export function credentialOf({
+  user,
+  password,
+  token,
+  usesCertificate,
+}: LoginOptions): Credential | undefined {
+  const hasUser = user !== undefined || password !== undefined;
+  if (hasUser && token !== undefined)
+    throw new TypeError(
+      "Cannot log in with a token and a password at once: give token, or user and password",
+    );
+  if (hasUser) return passwordCredential(user, password);
+  if (token !== undefined) return { type: "token", token: checkText("token", token, tokenBytesMax) };
+  return usesCertificate === true ? { type: "certificate" } : undefined;
+}
+
+function checkText(what: string, given: unknown, bytesMax: number): string {
+  const bytes = typeof given === "string" ? toUtf8(given).length : 0;
+  if (typeof given === "string" && bytes > 0 && bytes <= bytesMax) return given;
+  const found = typeof given === "string" ? `${bytes} bytes` : typeof given;
+  throw new TypeError(`Cannot use the ${what}: found ${found}, wanted a text of 1 to ${bytesMax} bytes`);
+}

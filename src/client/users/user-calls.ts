@@ -1,0 +1,85 @@
+/** The requests behind `client.users`, `client.roles` and `client.auth`. */
+import { decodeHash, type UserChange } from "../../kv/users/user-change.ts";
+import { method } from "../../rpc/method.ts";
+import { type CallOptions, timeoutOf } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
+import { attemptTimeoutMs, passwordAttemptMs } from "../client-limits.ts";
+import { hasCode, KVError } from "../kv-error.ts";
+import type { LeaderRequest } from "../leader-call.ts";
+import { checkPassword } from "./given-users.ts";
+import { readUserList, type UserList } from "./user-list.ts";
+
+export function changeUsers(
+  core: ClientCore,
+  name: string,
+  change: UserChange,
+  options: CallOptions,
+): Promise<void> {
+  return core.write(
+    name,
+    () => ({ type: "users", change }),
+    () => {},
+    options,
+  );
+}
+
+/** Lets a server hash a password, because only hashes may enter the log. A user without a password has an empty hash. */
+export async function hashOf(
+  core: ClientCore,
+  name: string,
+  password: string | null,
+  options: CallOptions,
+): Promise<string> {
+  if (password === null) return "";
+  checkPassword(password);
+  const request = { name, method: method.hashPassword, read: decodeHash, attemptMs: passwordAttemptMs };
+  return askAboutUsers(core, { ...request, write: (body) => body.text(password) }, options);
+}
+
+/** Reads the users and roles that the caller may see. */
+export function readUsers(core: ClientCore, name: string, options: CallOptions): Promise<UserList> {
+  const request = { name, method: method.users, read: readUserList, attemptMs: attemptTimeoutMs };
+  return askAboutUsers(core, { ...request, write: () => {} }, options);
+}
+
+/** Returns a part of the users and roles. Rejects when `pick` finds nothing and the caller may not see everything. */
+export async function pickFromUsers<T>(
+  core: ClientCore,
+  name: string,
+  pick: (list: UserList) => T | undefined,
+  options: CallOptions,
+): Promise<T | undefined> {
+  const list = await readUsers(core, name, options);
+  const found = pick(list);
+  if (found === undefined) checkComplete(list, name);
+  return found;
+}
+
+/** Throws a KVError unless the caller may see all users and roles. */
+export function checkComplete(list: UserList, name: string): UserList {
+  if (list.isComplete) return list;
+  if (list.user === undefined)
+    throw new KVError("refused", "ErrUnauthenticated", `Cannot ${name}: users are on; log in first`);
+  throw new KVError(
+    "refused",
+    "ErrPermission",
+    `Cannot ${name}: the user ${JSON.stringify(list.user)} does not have the role "admin"`,
+  );
+}
+
+export async function askAboutUsers<T>(
+  core: Pick<ClientCore, "calls" | "timeoutMs">,
+  request: LeaderRequest<T>,
+  options: CallOptions,
+): Promise<T> {
+  try {
+    return (await core.calls.call(request, timeoutOf(options, core.timeoutMs), options.signal)).payload;
+  } catch (error) {
+    if (!hasCode(error, "NoKeyValue")) throw error;
+    throw new KVError(
+      "refused",
+      "ErrLevel",
+      `Cannot ${request.name}: a server is older than version 0.5.0; upgrade the servers`,
+    );
+  }
+}

@@ -1,0 +1,83 @@
+import { rangeOfPrefix } from "../../kv/key-range.ts";
+import { type Access, accesses } from "../../kv/users/user-change.ts";
+import type { UsersView } from "../../kv/users/user-messages.ts";
+import { type Bytes, compareBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
+import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { printable } from "../../rpc/printable.ts";
+
+export interface User {
+  readonly name: string;
+  readonly roles: readonly string[];
+  /** A user without a password can log in only with a certificate. */
+  readonly hasPassword: boolean;
+}
+
+/** The right to use one key, the keys with a prefix, or the keys from `start` up to but not including `end`. */
+export type RolePermission = { readonly access: Access } & (
+  | { readonly key: Bytes }
+  | { readonly prefix: Bytes }
+  | { readonly start: Bytes; readonly end?: Bytes }
+);
+
+export interface Role {
+  readonly name: string;
+  readonly permissions: readonly RolePermission[];
+}
+
+export interface AuthStatus {
+  /** Whether the servers demand a login and check permissions. */
+  readonly isEnabled: boolean;
+  /** The user as whom this client is logged in. */
+  readonly user: string | undefined;
+}
+
+export interface UserList extends AuthStatus {
+  /** False if the lists contain only the caller and the caller's roles. */
+  readonly isComplete: boolean;
+  readonly users: readonly User[];
+  readonly roles: readonly Role[];
+}
+
+/** Decodes the answer to the request Users. Throws DecodeError. */
+export function readUserList(payload: ByteReader): UserList {
+  try {
+    const view: UsersView = JSON.parse(fromUtf8(payload.bytes()));
+    return {
+      isEnabled: view.isEnabled === true,
+      isComplete: view.isComplete === true,
+      user: printable(view.user) || undefined,
+      users: view.users.map(({ name, roles, hasPassword }) => ({
+        name: printable(name),
+        roles: roles.map(printable),
+        hasPassword: hasPassword === true,
+      })),
+      roles: view.roles.map(({ name, permissions }) => ({
+        name: printable(name),
+        permissions: permissions.map(permissionOf),
+      })),
+    };
+  } catch (error) {
+    // JSON of another shape causes a TypeError above.
+    if (error instanceof SyntaxError || error instanceof TypeError)
+      throw new DecodeError("the list of users has an unknown form");
+    throw error;
+  }
+}
+
+/** The servers store only ranges. This returns the simplest form that describes the same keys. */
+function permissionOf({ access, startHex, endHex }: UsersView["roles"][0]["permissions"][0]): RolePermission {
+  if (accesses.indexOf(access) < 1) throw new DecodeError("a permission has an unknown kind of access");
+  const start = boundOf(startHex);
+  if (endHex === `${startHex}00`) return { access, key: start };
+  const prefixEnd = rangeOfPrefix(start).end;
+  if (endHex === undefined) return prefixEnd === undefined ? { access, prefix: start } : { access, start };
+  const end = boundOf(endHex);
+  const isPrefix = prefixEnd !== undefined && compareBytes(prefixEnd, end) === 0;
+  return isPrefix ? { access, prefix: start } : { access, start, end };
+}
+
+function boundOf(hex: unknown): Bytes {
+  const bytes = typeof hex === "string" ? fromHex(hex) : undefined;
+  if (bytes === undefined) throw new DecodeError("a permission has a key that is not hexadecimal");
+  return bytes;
+}
