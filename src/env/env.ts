@@ -1,6 +1,7 @@
 import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Net } from "./net.ts";
+import type { Passwords } from "./passwords.ts";
 import type { Tables } from "./tables.ts";
 import type { Workers } from "./workers.ts";
 
@@ -18,6 +19,8 @@ export interface Env {
   readonly descriptorsMax?: number | undefined;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
-  /** Returns 32 random bits. They seed the node's random numbers and its ids. */
+  /** Replaces argon2id. Set only where time is virtual. */
+  readonly passwords?: Passwords;
+  /** Returns 32 unpredictable bits. They make the node's ids and secrets, and seed its other random numbers. */
   random32(): number;
 }

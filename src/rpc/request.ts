@@ -3,7 +3,7 @@
  *
  *     head    = headBytes varint, remainingMs varint, options u8, principal varint, field*
  *     options = stale 1 | mayForward 2 | isForwarded 4
- *     field   = tag u8, bytes            this version knows none, and skips unknown ones
+ *     field   = tag u8, bytes            tag 1: userGeneration u32. Unknown tags are skipped
  *     Get         = head, flags u8 (1: `withLife`), key bytes
  *     Put, Delete, Propose = head, command        (kv/command.ts), up to the end
  *     Range       = head, range-read              (kv/range-read.ts)
@@ -14,7 +14,7 @@
  * - `stale`: the receiving node answers the read from its own, possibly outdated, state.
  * - `mayForward`: a follower may forward the request to the leader.
  * - `isForwarded`: a member has forwarded the request. Clients never set this option.
- * - `principal`: reserved for the id of a user. Always 0 in this version.
+ * - `principal`, `userGeneration`: the user of a forwarded request (kv/users/login.ts). Ignored in other requests.
  *
  * Example, a request with 5 seconds left: 04 88 27 00 00.
  */
@@ -23,6 +23,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 export const isStale = 1;
 export const mayForward = 2;
 export const isForwarded = 4;
+const generationTag = 1;
 const knownOptions = isStale | mayForward | isForwarded;
 
 export interface RequestHead {
@@ -31,14 +32,25 @@ export interface RequestHead {
   /** Bit flags: `isStale`, `mayForward` and `isForwarded`. Example: 3 means `isStale` and `mayForward`. */
   readonly options: number;
   readonly principal: number;
+  readonly userGeneration: number;
 }
 
-export function encodeRequestHead(body: ByteWriter, remainingMs: number, options = 0, principal = 0): void {
+export function encodeRequestHead(
+  body: ByteWriter,
+  remainingMs: number,
+  options = 0,
+  principal = 0,
+  userGeneration = 0,
+): void {
   const ms = Math.max(0, Math.min(Math.ceil(remainingMs), remainingMsMax));
-  body.varint(1 + varintBytes(ms) + varintBytes(principal));
+  body.varint(1 + varintBytes(ms) + varintBytes(principal) + (userGeneration === 0 ? 0 : 6));
   body.varint(ms);
   body.u8(options);
   body.varint(principal);
+  if (userGeneration === 0) return;
+  body.u8(generationTag);
+  body.u8(4);
+  body.u32(userGeneration);
 }
 
 /** Decodes a `RequestHead`, and leaves `reader` at the request's arguments. Throws DecodeError for invalid bytes. */
@@ -50,9 +62,12 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const options = reader.u8();
   if ((options & ~knownOptions) !== 0) throw new DecodeError(`a request has the unknown options ${options}`);
   const principal = reader.varint();
+  // Fields are sorted by tag, so the generation comes first.
+  const hasGeneration = end - reader.offset >= 6 && reader.u8() === generationTag && reader.u8() === 4;
+  const userGeneration = hasGeneration ? reader.u32() : 0;
   if (reader.offset > end) throw new DecodeError("a request's head is longer than it says");
   reader.raw(end - reader.offset);
-  return { remainingMs, options, principal };
+  return { remainingMs, options, principal, userGeneration };
 }
 
 /** A flag of Get that also requests the key's metadata: its `created` and `modified` revisions and its version count. */

@@ -11,6 +11,8 @@ import {
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import { Traffic } from "../rpc/traffic.ts";
+import type { AuditLog } from "../service/access/audit-log.ts";
+import { LoginRequests } from "../service/access/login-requests.ts";
 import { ClientRequests } from "../service/client-requests.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
 import { DirtyConnections } from "../service/dirty-connections.ts";
@@ -20,6 +22,7 @@ import { MemberRequests } from "../service/member-requests.ts";
 import { Replies } from "../service/replies.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
+import { NodeUsers } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { countersOf, statusOf } from "./status-report.ts";
 
@@ -28,6 +31,7 @@ const expireEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted"> {
   readonly accepted: AcceptedConnections;
+  readonly audit?: AuditLog | undefined;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
   /** Called when a committed configuration has changed the members. `removed` are the nodes that are no members any more. */
@@ -45,6 +49,7 @@ export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted
 export class Node {
   readonly replica: Replica;
   readonly service: KvService;
+  readonly users: NodeUsers;
   /** The bytes on all connections with clients. */
   readonly clientTraffic = new Traffic();
   readonly #options: NodeOptions;
@@ -73,6 +78,7 @@ export class Node {
       expiry: replica.expiry,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
+      audit: options.audit,
     });
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
@@ -102,13 +108,16 @@ export class Node {
       stateSentTo: (nodeId) => this.#snapshotRequests.sentTo(nodeId),
       announcedAddress: replica.announcedAddress,
     });
+    this.users = new NodeUsers(options, replica, this.service);
+    const loginRequests = new LoginRequests(this.users.logins, replies);
     this.#requests = new ClientRequests({
       ...{ service: this.service, forwarder, replies, leaderAddress, level },
       isReady: () => driver.isReady,
-      others: (replyTo, reader, remainingMs) =>
+      others: (replyTo, reader, head) =>
+        loginRequests.dispatch(replyTo, reader, head) ||
         this.#watchRequests.dispatch(replyTo, reader) ||
-        this.#memberRequests.dispatch(replyTo, reader, remainingMs) ||
-        this.#snapshotRequests.dispatch(replyTo, reader, remainingMs),
+        this.#memberRequests.dispatch(replyTo, reader, head.remainingMs) ||
+        this.#snapshotRequests.dispatch(replyTo, reader, head.remainingMs),
       statusJson: () => JSON.stringify(this.#status()),
     });
     this.#ownAddress = new OwnAddress({
@@ -148,6 +157,7 @@ export class Node {
     this.#expiry?.cancel();
     this.#snapshotRequests.stop();
     this.#ownAddress.stop();
+    this.users.stop();
     this.service.watches.stop();
     this.#lostLeadership();
     this.#dirty.flush();
@@ -173,6 +183,7 @@ export class Node {
       lostLeadership: () => this.#lostLeadership(),
       membersChanged: (removed) => {
         this.#options.membersChanged(removed);
+        this.users.membersChanged();
         this.#ownAddress.check(this.replica.members.inForce.list);
       },
       get heldIndex() {
@@ -192,6 +203,7 @@ export class Node {
     this.replica.level.check();
     this.replica.history.check();
     this.service.expire();
+    this.users.tick();
     this.service.watches.sweep();
     this.#memberRequests.expire();
     this.#snapshotRequests.expire();

@@ -2,6 +2,7 @@ import type { KeyRecord } from "../kv/key-record.ts";
 import type { RangeRead } from "../kv/range-read.ts";
 import type { Result } from "../kv/result.ts";
 import type { Status } from "../kv/result-status.ts";
+import type { Login } from "../kv/users/login.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
@@ -11,6 +12,8 @@ import type { Age } from "../replica/freshness.ts";
  * that a client with many reads does not delay the others.
  */
 export interface Source {
+  /** `host:port` of the client, for the audit log. */
+  readonly remote?: string;
   readonly isOpen: boolean;
   /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
@@ -19,6 +22,16 @@ export interface Source {
    * and negative when it is done.
    */
   hold(bytes: number): void;
+}
+
+/** The source of the requests that a node makes itself. */
+export const ownSource: Source = { isOpen: true, isBacklogged: () => false, hold: () => {} };
+
+/** Who sends a request, and from where. */
+export interface Asker {
+  readonly source: Source;
+  /** Undefined for an anonymous client. */
+  readonly login?: Login | undefined;
 }
 
 /**
@@ -31,8 +44,7 @@ export interface Source {
  *   retryable status.
  * - *unknown*: the command was proposed, and this node does not know its result.
  */
-export interface Caller {
-  readonly source: Source;
+export interface Caller extends Asker {
   /** How long the caller waits for an answer, in ms from the arrival of the request. */
   readonly remainingMs: number;
   /** Whether a node that does not lead may forward the request to the leader. */

@@ -6,6 +6,7 @@ import type { Result } from "../kv/result.ts";
 import { isDecided, type Status } from "../kv/result-status.ts";
 import type { Transaction } from "../kv/transaction/transaction.ts";
 import { decodeTransactionResult } from "../kv/transaction/transaction-result.ts";
+import type { Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
@@ -20,6 +21,7 @@ import {
   type RequestHead,
   withLife,
 } from "../rpc/request.ts";
+import { auditDetailsOf, senderOf, typesOfMethods } from "./access/login-requests.ts";
 import type { Caller, IndexRead, KeyRead, PageRead, RefusalFacts } from "./caller.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -37,7 +39,7 @@ export interface ClientRequestsOptions {
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
   /** Handles the requests about members and snapshots. Returns false for an unknown method. */
-  readonly others: (replyTo: ReplyTo, reader: ByteReader, remainingMs: number) => boolean;
+  readonly others: (replyTo: ReplyTo, reader: ByteReader, head: RequestHead) => boolean;
   /** Returns the status of this node as JSON. */
   readonly statusJson: () => string;
 }
@@ -114,6 +116,9 @@ export class ClientRequests {
 
   #dispatchOther(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): void {
     const { isReady, leaderAddress, statusJson, others } = this.#options;
+    if (forTheLeader.has(replyTo.method) && !isReady() && this.#relay(replyTo, head, reader)) return;
+    // `Watches` checks each watch of a request by itself.
+    if (replyTo.method !== method.watch && !this.#permit(replyTo, head, reader)) return;
     switch (replyTo.method) {
       case method.isLeader:
         this.#replies.answer(replyTo, "OK", (body) => {
@@ -125,22 +130,56 @@ export class ClientRequests {
         this.#replies.answer(replyTo, "OK", (body) => body.text(statusJson()));
         return;
       default:
-        if (forTheLeader.has(replyTo.method) && !isReady() && this.#relay(replyTo, head, reader)) return;
-        if (others(replyTo, reader, head.remainingMs)) return;
+        if (others(replyTo, reader, head)) return;
         throw new DecodeError(`method ${replyTo.method} is no request of clients`);
     }
+  }
+
+  /** Checks the permission for a request that does not go to `KvService`. Returns false after it has sent a refusal. */
+  #permit(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
+    const {
+      service: { gate },
+      isReady,
+    } = this.#options;
+    const type = typesOfMethods.get(replyTo.method);
+    if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
+    const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
+    // A follower may not know the newest permissions. It sends changes to the leader anyway, and `Logins` checks by itself.
+    const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
+    const isCheckedLater = isForLeader || type === "hash-password";
+    const problem = isCheckedLater ? gate.earlyRefusalOf(asker, { type }) : gate.refusalOf(asker, { type });
+    if (problem !== undefined) this.#replies.refuse(replyTo, problem.status, problem.text);
+    const details = problem === undefined && !isCheckedLater && auditDetailsOf(replyTo.method, reader);
+    if (details) gate.record(asker, type, details);
+    return problem === undefined;
   }
 
   /** Forwards a request to the leader. Returns false when the request may not be forwarded, or no leader is known. */
   #relay(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
     if ((head.options & mayForward) === 0 || !this.#options.forwarder.knowsLeader) return false;
+    const login = senderOf(replyTo.connection, head);
+    const type = typesOfMethods.get(replyTo.method)!;
+    const problem = this.#options.service.gate.earlyRefusalOf(
+      { source: replyTo.connection, login },
+      { type },
+    );
+    if (problem !== undefined) {
+      this.#replies.refuse(replyTo, problem.status, problem.text);
+      return true;
+    }
     const isChange = replyTo.method !== method.members;
-    return this.#options.forwarder.relay(replyTo.method, reader.rest(), head.remainingMs, (result) => {
-      if (result.ok) this.#replies.pass(replyTo, result.body);
-      else if (result.wasSent && isChange)
-        this.#replies.unknown(replyTo, `The leader did not answer: ${result.text}`);
-      else this.#replies.refuse(replyTo, "ErrWrongLeader", `The leader did not answer: ${result.text}`);
-    });
+    return this.#options.forwarder.relay(
+      replyTo.method,
+      reader.rest(),
+      head.remainingMs,
+      (result) => {
+        if (result.ok) this.#replies.pass(replyTo, result.body);
+        else if (result.wasSent && isChange)
+          this.#replies.unknown(replyTo, `The leader did not answer: ${result.text}`);
+        else this.#replies.refuse(replyTo, "ErrWrongLeader", `The leader did not answer: ${result.text}`);
+      },
+      login,
+    );
   }
 }
 
@@ -173,6 +212,7 @@ class ClientRequest implements Caller, ReplyTo {
   readonly method: number;
   readonly requestId: number;
   readonly remainingMs: number;
+  readonly login: Login | undefined;
   /**
    * The request's transaction, kept only if the client is too old to decode lease and expiry fields. It is needed to parse
    * the result and strip those fields.
@@ -194,6 +234,7 @@ class ClientRequest implements Caller, ReplyTo {
     this.requestId = requestId;
     this.remainingMs = head.remainingMs;
     this.options = head.options;
+    this.login = senderOf(connection, head);
   }
 
   get source(): Connection<ConnectionInfo> {

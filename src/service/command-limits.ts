@@ -14,7 +14,7 @@ export interface Problem {
 /** The commands that clients may propose. */
 export type KeyCommand = Extract<
   Command,
-  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "test" }
+  { readonly type: "put" | "delete" | "transaction" | "compact" | "renew" | "users" | "test" }
 >;
 
 type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
@@ -41,6 +41,7 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
     case "test":
     case "compact":
     case "renew":
+    case "users":
       return undefined;
     case "transaction":
       return problemOfTransaction(command.transaction, limits);

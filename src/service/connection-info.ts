@@ -1,3 +1,4 @@
+import type { Login } from "../kv/users/login.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
 
@@ -20,6 +21,10 @@ export interface ConnectionInfo {
   readonly clientAddress?: string | undefined;
   /** The highest feature level that the connected client or peer supports. */
   readonly level: number;
+  /** The name in the client's certificate, if the server has verified one. */
+  readonly certificateName?: string | undefined;
   /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */
   isDirty: boolean;
+  /** The user who has last logged in on this connection. */
+  login?: Login | undefined;
 }

@@ -1,6 +1,7 @@
 import { decodeKeyRecord } from "../kv/key-record.ts";
 import { encodeRangeRead } from "../kv/range-read.ts";
 import { type DecidedStatus, isDecided, isRetryable, type Status, statusOf } from "../kv/result-status.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { AssertionError } from "../lib/assert.ts";
 import { type Bytes, copyBytes, ownedBytes } from "../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -83,10 +84,16 @@ export class Forwarder {
    * Forwards a request with the method `number`. `onResult` gets the reply of the leader unchanged. Returns false when no
    * leader is known.
    */
-  relay(number: number, body: Bytes, remainingMs: number, onResult: (result: CallResult) => void): boolean {
+  relay(
+    number: number,
+    body: Bytes,
+    remainingMs: number,
+    onResult: (result: CallResult) => void,
+    login?: Login,
+  ): boolean {
     const leader = this.#options.leader();
     if (leader === undefined) return false;
-    this.#send(leader, new RelayedCall(this, number, copyBytes(body), remainingMs, onResult));
+    this.#send(leader, new RelayedCall(this, number, copyBytes(body), remainingMs, onResult, login));
     return true;
   }
 
@@ -109,8 +116,11 @@ abstract class ForwardedCall implements PendingCall {
   deadlineAt = 0;
   offset = -1;
   readonly #forwarder: Forwarder;
+  /** The user for whom the leader checks the request. */
+  readonly #login: Login | undefined;
 
-  constructor(forwarder: Forwarder, timeoutMs: number) {
+  constructor(forwarder: Forwarder, timeoutMs: number, login: Login | undefined) {
+    this.#login = login;
     this.#forwarder = forwarder;
     this.timeoutMs = Math.max(1, timeoutMs);
   }
@@ -120,7 +130,7 @@ abstract class ForwardedCall implements PendingCall {
   }
 
   write(body: ByteWriter): void {
-    encodeRequestHead(body, this.timeoutMs, isForwarded);
+    encodeRequestHead(body, this.timeoutMs, isForwarded, this.#login?.principal, this.#login?.userGeneration);
     this.writeArguments(body);
   }
 
@@ -195,7 +205,7 @@ class CommandCall extends ForwardedCall {
   readonly #caller: Caller;
 
   constructor(forwarder: Forwarder, caller: Caller, bytes: Bytes) {
-    super(forwarder, caller.remainingMs);
+    super(forwarder, caller.remainingMs, caller.login);
     this.#caller = caller;
     this.bytes = bytes;
   }
@@ -218,7 +228,7 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected readonly read: Forwarded;
 
   constructor(forwarder: Forwarder, read: Forwarded) {
-    super(forwarder, read.remainingMs);
+    super(forwarder, read.remainingMs, read.login);
     this.read = read;
   }
 
@@ -270,7 +280,7 @@ class IndexCall extends ForwardedCall {
   readonly #onResult: OnIndex;
 
   constructor(forwarder: Forwarder, onResult: OnIndex) {
-    super(forwarder, indexMsMax);
+    super(forwarder, indexMsMax, clusterLogin);
     this.#onResult = onResult;
   }
 
@@ -294,8 +304,9 @@ class RelayedCall extends ForwardedCall {
     body: Bytes,
     remainingMs: number,
     onResult: (result: CallResult) => void,
+    login: Login | undefined,
   ) {
-    super(forwarder, remainingMs);
+    super(forwarder, remainingMs, login);
     this.method = number;
     this.#body = body;
     this.#onResult = onResult;

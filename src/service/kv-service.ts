@@ -5,6 +5,8 @@ import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
+import { resultForRetry } from "../kv/users/apply-check.ts";
+import { clusterLogin, type Login } from "../kv/users/login.ts";
 import { type Bytes, ownedBytes } from "../lib/bytes.ts";
 import type { EntryId } from "../raft/types.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
@@ -14,6 +16,9 @@ import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { ClusterLevel } from "../replica/level-raiser.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
+import type { AuditLog } from "./access/audit-log.ts";
+import { Gate } from "./access/gate.ts";
+import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarder } from "./forwarder.ts";
@@ -33,6 +38,7 @@ export interface KvServiceOptions {
   readonly freshness: Pick<Freshness, "ageMs">;
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarder;
+  readonly audit?: AuditLog | undefined;
   /** The limits may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
@@ -56,6 +62,7 @@ interface Behind {
  */
 export class KvService {
   readonly watches: Watches;
+  readonly gate: Gate;
   readonly #options: KvServiceOptions;
   readonly #waiters = new Waiters<Proposer>();
   /**
@@ -75,11 +82,14 @@ export class KvService {
   #renewals: RenewalBatch | undefined;
   /** The number of lease renewal requests that are not answered yet. */
   #waitingRenewals = 0;
+  #barrier: ReadBarrier | undefined;
 
   constructor(options: KvServiceOptions) {
     this.#options = options;
-    this.#ready = new ReadyReads(options);
-    this.watches = new Watches(options);
+    const gate = new Gate(options.machine.users, options.audit);
+    this.gate = gate;
+    this.#ready = new ReadyReads({ ...options, gate });
+    this.watches = new Watches({ ...options, gate, afterBarrier: (run) => this.afterBarrier(run) });
   }
 
   /**
@@ -94,20 +104,44 @@ export class KvService {
     if (!isForClients(command))
       return caller.refused("NoKeyValue", `Clients cannot propose a ${command.type} command`);
     if (!driver.isReady) {
+      const early = this.gate.earlyRefusalOf(caller, command);
+      if (early !== undefined) return caller.refused(early.status, early.text);
       if (caller.mayForward && this.#isFull) return caller.refused("ErrBusy", busyText);
       return forwarder.propose(caller, bytes, chunk);
     }
     const deadlineMs = clock.monotonicMs() + caller.remainingMs;
     const { session } = command;
+    const { login } = caller;
+    if (this.gate.isEnabled && !this.gate.rightsOf(login).is("user")) return this.#turnAway(caller, command);
     // Check for a duplicate first: a retry of an applied command must get its original result, even if a limit would refuse
     // the command now.
-    if (session !== undefined && this.#isDecided(caller, session)) return;
+    if (session !== undefined && this.#isDecided(caller, command, session)) return;
     if (this.#isFull) return caller.refused("ErrBusy", busyText);
-    if (session !== undefined && this.#waiters.join(session, caller, deadlineMs)) return;
-    const problem = this.#problemOf(command, bytes.length);
+    if (session !== undefined && this.#waiters.join(session, caller, deadlineMs, login?.principal)) return;
+    const problem = this.gate.refusalOf(caller, command) ?? this.#problemOf(command, bytes.length);
     if (problem !== undefined) return caller.refused(problem.status, problem.text);
     if (command.type === "renew") this.#renew(caller, command);
-    else this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs);
+    else this.#start(caller, ownedBytes(bytes, chunk), session, deadlineMs, login);
+  }
+
+  /**
+   * Refuses a command that has no valid login. A retry of an applied command still gets its status, because the command
+   * itself may have ended the login: by a new password, or by switching users on.
+   */
+  #turnAway(caller: Caller, command: Command): void {
+    const earlier =
+      command.session && this.#options.machine.admit(command.session, caller.login?.principal ?? 0);
+    if (earlier?.kind === "duplicate" && earlier.result.payload.length === 0)
+      return caller.done(earlier.result);
+    const { status, text } = this.gate.refusalOf(caller, command)!;
+    caller.refused(status, text);
+  }
+
+  /** Calls `run` in a later turn of the event loop, when this node knows whether its state is current. */
+  afterBarrier(run: AfterBarrier): void {
+    this.#barrier ??= new ReadBarrier();
+    this.#barrier.waiting.push(run);
+    this.#options.driver.schedule();
   }
 
   #renew(caller: Caller, { session, renewals }: RenewCommand): void {
@@ -129,17 +163,30 @@ export class KvService {
     const batch = this.#renewals;
     if (batch === undefined) return;
     this.#renewals = undefined;
-    this.#start(batch, batch.command(), undefined, this.#options.clock.monotonicMs() + batch.remainingMs);
+    this.#start(
+      batch,
+      batch.command(),
+      undefined,
+      this.#options.clock.monotonicMs() + batch.remainingMs,
+      clusterLogin,
+    );
   }
 
   /** Timestamps an encoded command and proposes it. If keys or leases are due to expire, proposes `expire` first. */
-  #start(caller: Proposer, owned: Bytes, session: SessionStamp | undefined, deadlineMs: number): void {
+  #start(
+    caller: Proposer,
+    owned: Bytes,
+    session: SessionStamp | undefined,
+    deadlineMs: number,
+    login: Login | undefined,
+  ): void {
     const { driver, expiry } = this.#options;
     if (!this.#options.time.prepare()) return caller.refused("ErrBusy", busyText);
     expiry.proposeIfDue();
-    writeHead(owned, this.#options.time.nextStampMs(), nobody);
+    writeHead(owned, this.#options.time.nextStampMs(), this.gate.authorOf(login));
     const started = driver.start(owned);
-    if (started.ok) this.#waiters.add(started.index, started.term, session, caller, deadlineMs);
+    if (started.ok)
+      this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
     else if (started.reason === "busy") caller.refused("ErrBusy", busyText);
     else caller.refused("ErrWrongLeader", "This node does not lead any more");
   }
@@ -148,7 +195,9 @@ export class KvService {
   read(read: Read): void {
     const { driver, limits, clock } = this.#options;
     if (read.type === "page") read.deadlineMs = clock.monotonicMs() + read.remainingMs;
-    const problem = read.type === "key" ? keyProblemOf(read.key, limits) : undefined;
+    const problem =
+      this.gate.earlyRefusalOf(read, read) ??
+      (read.type === "key" ? keyProblemOf(read.key, limits) : undefined);
     if (problem !== undefined) return read.refused(problem.status, problem.text);
     const isReady = this.#hasStateFor(read);
     if (!isReady && !driver.isReady && !this.#mayForward(read))
@@ -194,6 +243,9 @@ export class KvService {
    * reads left over from earlier turns. Then starts one ReadIndex round for all new reads.
    */
   turnBegins(): void {
+    const barrier = this.#barrier;
+    this.#barrier = undefined;
+    if (barrier !== undefined) this.read(barrier);
     this.#startRenewals();
     this.#ready.turnBegins();
     if (this.#ready.count > 0) this.#answerReads();
@@ -279,7 +331,7 @@ export class KvService {
    * Replies to `caller` at once if the command was already applied, or if its session has ended or is invalid. Returns true
    * after such a reply; the command must then not be proposed.
    */
-  #isDecided(caller: Caller, session: SessionStamp): boolean {
+  #isDecided(caller: Caller, command: Command, session: SessionStamp): boolean {
     // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's lease
     // clock may lag, which would make valid sessions seem to come from the future.
     if (this.#options.time.isAhead(session.bornMs, bornAheadMsMax)) {
@@ -287,8 +339,9 @@ export class KvService {
       caller.refused("ErrSessionEnded", text);
       return true;
     }
-    const admission = this.#options.machine.admit(session, nobody.principal);
-    if (admission.kind === "duplicate") caller.done(admission.result);
+    const admission = this.#options.machine.admit(session, caller.login?.principal ?? nobody.principal);
+    if (admission.kind === "duplicate")
+      caller.done(resultForRetry(admission.result, command, this.gate.rightsOf(caller.login)));
     else if (admission.kind === "refuse" && admission.status === "ErrSessionEnded")
       caller.refused("ErrSessionEnded", `The session ${session.name} has ended; open another one`);
     else return false;
@@ -311,6 +364,8 @@ export class KvService {
    * for a read at a fixed revision that this node has reached, because a revision has the same data on every node.
    */
   #hasStateFor(read: Read): boolean {
+    // Old data still needs the newest permissions.
+    if (this.gate.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" ? read.range.revision : 0;
     return revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
   }
@@ -377,7 +432,7 @@ const busyText = "Too many requests wait already; try again in a moment";
 const behindMsMax = 200;
 
 const clientCommands: ReadonlySet<Command["type"]> = new Set<KeyCommand["type"]>([
-  ...(["put", "delete", "transaction", "compact", "renew", "test"] as const),
+  ...(["put", "delete", "transaction", "compact", "renew", "users", "test"] as const),
 ]);
 
 function isForClients(command: Command): command is KeyCommand {

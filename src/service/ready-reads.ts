@@ -6,6 +6,7 @@ import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
 import type { Age, Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
+import type { Gate } from "./access/gate.ts";
 import type { IndexRead, KeyRead, PageRead, Read, Source } from "./caller.ts";
 import { ReadRotation } from "./read-rotation.ts";
 import { pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
@@ -13,6 +14,7 @@ import { pageBytesMax, pageMs, readTurnMs } from "./service-limits.ts";
 export interface ReadyReadsOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
+  readonly gate: Gate;
   readonly driver: Pick<Driver, "applied">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
@@ -92,6 +94,7 @@ export class ReadyReads {
   #answer(read: SmallRead): number {
     const { machine, driver } = this.#options;
     read.source.hold(-read.waitingBytes);
+    if (this.#isRefused(read)) return 0;
     if (read.type === "index") {
       read.index(driver.applied.index);
       return 0;
@@ -117,6 +120,7 @@ export class ReadyReads {
     const { machine, clock, revisionsInUse, time } = this.#options;
     const { revision, bytesMax } = read.range;
     read.source.hold(-read.waitingBytes);
+    if (this.#isRefused(read)) return 0;
     if (clock.monotonicMs() >= read.deadlineMs) {
       read.refused("ErrBusy", "Too many other pages were read first, until the time of the request was over");
       return 0;
@@ -143,6 +147,14 @@ export class ReadyReads {
       }
     }
     return Number.POSITIVE_INFINITY;
+  }
+
+  /** Refuses a read that is not permitted in the state that would answer it. */
+  #isRefused(read: Read): boolean {
+    const { gate } = this.#options;
+    const problem = gate.isEnabled ? gate.refusalOf(read, read) : undefined;
+    if (problem !== undefined) read.refused(problem.status, problem.text);
+    return problem !== undefined;
   }
 
   #ageFor(read: Read): Age | undefined {

@@ -29,7 +29,11 @@ export class RenewalBatch implements Proposer {
   }
 
   add(caller: Caller, ids: Bytes): void {
-    this.#requests.push({ caller, principal: nobody.principal, ids: copyBytes(ids) });
+    this.#requests.push({
+      caller,
+      principal: caller.login?.principal ?? nobody.principal,
+      ids: copyBytes(ids),
+    });
     this.#idBytes += ids.length;
     this.remainingMs = Math.max(this.remainingMs, caller.remainingMs);
   }

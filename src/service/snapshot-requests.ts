@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import { localPrefix } from "../kv/keys.ts";
+import { localPrefix, signingKeysKey } from "../kv/keys.ts";
 import { historyLevel } from "../kv/level.ts";
 import type { DurableScan } from "../leveldb/install/durable-scan.ts";
 import type { LevelDB } from "../leveldb/level-db.ts";
@@ -218,7 +218,9 @@ export class SnapshotRequests {
     }
     // Include old versions of keys only for a member, which must serve reads at past revisions. Backups omit them.
     const withHistory = peerOf(replyTo) !== undefined && level() >= historyLevel;
-    const scan = store.scanDurable({ limit: localPrefix, withHistory });
+    // A client must not get the keys that sign tokens: it could forge the logins of other users.
+    const limit = peerOf(replyTo) === undefined ? signingKeysKey : localPrefix;
+    const scan = store.scanDurable({ limit, withHistory });
     const token = ++this.#tokens;
     this.#readings.set(token, {
       ...{ scan, peer: peerOf(replyTo), connection: replyTo.connection, lostAtMs: undefined },
@@ -251,7 +253,7 @@ export class SnapshotRequests {
     const { clock, replies } = this.#options;
     const reading = this.#readings.get(token);
     const isNext = reading !== undefined && number === reading.number + 1 && reading.piece?.end === undefined;
-    if (reading === undefined || !(isNext || number === reading.number))
+    if (reading === undefined || reading.peer !== peerOf(replyTo) || !(isNext || number === reading.number))
       return replies.refuse(replyTo, "ErrSnapshot", "The snapshot is not kept any more; begin again");
     reading.readAtMs = clock.monotonicMs();
     reading.connection = replyTo.connection;

@@ -7,6 +7,8 @@ export interface Waiter<Reply> extends EntryId {
   /** Sends the answer. Cleared when the request times out; the waiter may stay so that a retry can find its log entry. */
   reply: Reply | undefined;
   readonly deadlineMs: number;
+  /** The user who has sent the command. Only a retry of the same user may get its result. */
+  readonly principal: number;
   readonly session: SessionStamp | undefined;
   /** The next waiter for the same entry. There is one if the client has sent the same command again. */
   next: Waiter<Reply> | undefined;
@@ -36,9 +38,10 @@ export class Waiters<Reply> {
     session: SessionStamp | undefined,
     reply: Reply,
     deadlineMs: number,
+    principal = 0,
   ): void {
     assert(!this.#byIndex.has(index), "a leader proposes one entry at an index");
-    const waiter: Waiter<Reply> = { index, term, session, reply, deadlineMs, next: undefined };
+    const waiter: Waiter<Reply> = { index, term, session, reply, deadlineMs, principal, next: undefined };
     this.#byIndex.set(index, waiter);
     this.#count++;
     if (session === undefined) return;
@@ -48,11 +51,11 @@ export class Waiters<Reply> {
   }
 
   /** Attaches a retry to the log entry that was proposed for the original command. Returns false if none is pending. */
-  join(session: SessionStamp, reply: Reply, deadlineMs: number): boolean {
+  join(session: SessionStamp, reply: Reply, deadlineMs: number, principal = 0): boolean {
     const original = this.#bySession.get(session.name)?.get(session.sequence);
-    if (original?.session?.bornMs !== session.bornMs) return false;
+    if (original?.session?.bornMs !== session.bornMs || original.principal !== principal) return false;
     const { index, term, next } = original;
-    original.next = { index, term, session, reply, deadlineMs, next };
+    original.next = { index, term, session, reply, deadlineMs, principal, next };
     this.#count++;
     return true;
   }

@@ -33,7 +33,12 @@ test("fields of a later version are skipped in answers, refusals and requests", 
   const request = new ByteWriter();
   for (const byte of [5, 100, 2, 9, 8, 8, 7]) request.u8(byte);
   const arguments_ = new ByteReader(request.view());
-  expect(decodeRequestHead(arguments_)).toEqual({ remainingMs: 100, options: 2, principal: 9 });
+  expect(decodeRequestHead(arguments_)).toEqual({
+    remainingMs: 100,
+    options: 2,
+    principal: 9,
+    userGeneration: 0,
+  });
   expect(arguments_.u8()).toBe(7);
 });
 

@@ -19,6 +19,7 @@ import { MemoryTables } from "../leveldb/memory-tables.ts";
 import { MemoryWorkers } from "../leveldb/memory-workers.ts";
 import { CrashDisk, type Fate } from "../raftlog/crash-disk.ts";
 import { ManualClock, MemoryNet, type MemorySocket } from "../rpc/memory-net.ts";
+import { quickPasswords } from "./quick-passwords.ts";
 
 /** The clock of one process. After the death of the process its timers do not fire. */
 class ProcessClock implements Clock {
@@ -184,6 +185,7 @@ export class Machine {
       disk,
       tables,
       workers: new MemoryWorkers({ disk, tables }, (run) => clock.soon(run)),
+      passwords: quickPasswords(clock),
       random32: () => this.world.prng.u32(),
     };
     this.lines = [];

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { RevisionsInUse } from "../../src/replica/history/revisions-in-use.ts";
+import { Gate } from "../../src/service/access/gate.ts";
 import type { PageRead } from "../../src/service/caller.ts";
 import { ReadyReads } from "../../src/service/ready-reads.ts";
 import { Replica } from "../kv/replica.ts";
@@ -8,6 +9,7 @@ import { ManualClock } from "../rpc/memory-net.ts";
 test("a page is not read for a client that has stopped waiting, so that many clients cannot waste all work", () => {
   const [clock, replica] = [new ManualClock(), new Replica()];
   const reads = new ReadyReads({
+    gate: new Gate(replica.machine.users),
     ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
     ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
   });

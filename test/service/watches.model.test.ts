@@ -8,6 +8,7 @@ import type { Operation } from "../../src/kv/transaction/transaction.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
 import { KvraftError } from "../../src/lib/error.ts";
+import { Gate } from "../../src/service/access/gate.ts";
 import { crowdMin, recentBytesMax, restMs } from "../../src/service/watch/watch-limits.ts";
 import type { Watcher, WatchSink } from "../../src/service/watch/watcher.ts";
 import { Watches } from "../../src/service/watch/watches.ts";
@@ -52,6 +53,8 @@ class Scene {
       },
     },
     revisionsInUse: { note: () => {} },
+    gate: new Gate(this.node.machine.users),
+    afterBarrier: () => {},
   });
 
   constructor() {

@@ -7,6 +7,7 @@ import type { Bytes } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import { KVServer } from "../../src/server/kv-server.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";
+import { quickPasswords } from "../server/quick-passwords.ts";
 import type { Fate, MachinePlan, Plan } from "./plan.ts";
 import { preparedFiles } from "./restored-founders.ts";
 import { PowerCut, SimDisk } from "./sim-disk.ts";
@@ -188,6 +189,7 @@ export class SimMachine {
       disk,
       tables: new MemoryTables(disk),
       workers: new SimWorkers(timeline, process, this.disk, this.storeWork),
+      passwords: quickPasswords(process),
       random32: () => this.#prng.u32(),
     };
     this.weather.storeHeldUntilMs = 0;

@@ -35,6 +35,8 @@ export interface UsersView {
   readonly user: string;
   /** Whether the lists contain all users and roles. */
   readonly isComplete: boolean;
+  /** Only with `isComplete`. If false, anybody can get around the users by connecting to this node as a server. */
+  readonly checksPeers?: boolean;
   readonly users: readonly {
     readonly name: string;
     readonly roles: readonly string[];

@@ -6,6 +6,7 @@ import {
   type WatchOrder,
 } from "../../kv/history/watch-messages.ts";
 import { type Status, statusNumber } from "../../kv/result-status.ts";
+import type { Login } from "../../kv/users/login.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import type { Freshness } from "../../replica/freshness.ts";
@@ -189,6 +190,11 @@ class NativeSink implements WatchSink {
     this.source = notices.connection;
     this.#notices = notices;
     this.#id = id;
+  }
+
+  /** A new login on the connection also counts for its open watches, so that they can outlive a token. */
+  get login(): Login | undefined {
+    return this.source.context?.login;
   }
 
   page(page: EventPage): void {

@@ -4,11 +4,10 @@ import type { KeyRecord } from "../../kv/key-record.ts";
 import type { Status } from "../../kv/result-status.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
-import type { RefusalFacts, Source } from "../caller.ts";
+import type { Asker, RefusalFacts } from "../caller.ts";
 
 /** Receives the events of one watch. A protocol adapter makes one for each watch. Its methods must not call the service. */
-export interface WatchSink {
-  readonly source: Source;
+export interface WatchSink extends Asker {
   /**
    * Receives the next page (batch) of events. The first page has no events. After a page with events, the next page comes
    * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
@@ -75,6 +74,8 @@ export class Watcher implements Linked<Watcher>, Position {
   isProgressAsked = false;
   /** Flow control: true after a page with events was sent, until the client asks for the next one. */
   isPaused = false;
+  /** False until the watch has got its first page. */
+  hasBegun = false;
   /** Whether the watcher's last page brought it up to date: no newer event was waiting when that page was built. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;

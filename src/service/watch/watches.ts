@@ -10,6 +10,8 @@ import { KvraftError } from "../../lib/error.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { Driver } from "../../replica/driver.ts";
 import type { RevisionsInUse } from "../../replica/history/revisions-in-use.ts";
+import type { Gate } from "../access/gate.ts";
+import type { AfterBarrier } from "../access/read-barrier.ts";
 import type { RefusalFacts, Source } from "../caller.ts";
 import { BucketIndex } from "./bucket-index.ts";
 import { EventPages } from "./event-pages.ts";
@@ -30,6 +32,8 @@ import { type Bucket, Watcher, type WatchSink } from "./watcher.ts";
 export interface WatchesOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
+  readonly gate: Gate;
+  readonly afterBarrier: (run: AfterBarrier) => void;
   readonly driver: Pick<Driver, "schedule">;
   /** Records the revisions that watchers still need, so that the leader does not compact them yet. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
@@ -75,6 +79,8 @@ export class Watches implements HistoryListener {
   #sweep = { number: 0, atMs: 0, revision: 0 };
   /** Whether the history was compacted since `sweep` last ran. */
   #wasCompacted = false;
+  /** The permission revision against which all watches were last checked. */
+  #checkedRevision = 0;
 
   constructor(options: WatchesOptions) {
     this.#options = options;
@@ -94,13 +100,16 @@ export class Watches implements HistoryListener {
   /**
    * Opens a watch for the events from the revision `from` on. `from` may be above this node's current revision, because the
    * client may have reconnected from a node that is further ahead. Calls the sink at once, with the first page or with a
-   * refusal. Returns undefined after a refusal.
+   * refusal. Returns undefined after a refusal. While users are on, the first page or the refusal may come later.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
+    const { gate, afterBarrier } = this.#options;
     const { revision } = this.#options.machine;
     const first = Math.max(from, firstChange);
-    const refusal = this.#refusalOf(source, selection, first);
+    const refusal: Ending | undefined =
+      gate.earlyRefusalOf(sink, { type: "watch", range: selection.range }) ??
+      this.#refusalOf(source, selection, first);
     if (refusal !== undefined) {
       sink.ended(refusal.status, refusal.text, refusal);
       return undefined;
@@ -112,11 +121,45 @@ export class Watches implements HistoryListener {
     this.#sources.get(source)!.all.add(watcher);
     this.#count++;
     source.hold(bytesOf(watcher));
+    if (gate.isEnabled) afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
+    else this.#begin(watcher);
+    return watcher;
+  }
+
+  /** Begins a watch if the newest permissions allow it. */
+  #admit(watcher: Watcher, isCurrent: boolean): void {
+    if (this.#sources.get(watcher.sink.source)?.all.has(watcher) !== true) return;
+    if (!isCurrent)
+      this.#end(watcher, {
+        status: "ErrWrongLeader",
+        text: "This node cannot confirm the newest permissions",
+      });
+    else if (this.#keepIfPermitted(watcher)) this.#begin(watcher);
+  }
+
+  /** Ends a watch whose user may not read its range. Returns whether the watch goes on. */
+  #keepIfPermitted(watcher: Watcher): boolean {
+    const problem = this.#options.gate.refusalOf(watcher.sink, {
+      type: "watch",
+      range: watcher.selection.range,
+    });
+    if (problem !== undefined) this.#end(watcher, problem);
+    return problem === undefined;
+  }
+
+  #checkPermissions(): void {
+    this.#checkedRevision = this.#options.gate.revision;
+    this.#each((watcher) => watcher.hasBegun && this.#keepIfPermitted(watcher));
+  }
+
+  #begin(watcher: Watcher): void {
+    const { sink, revision: first } = watcher;
+    const { revision } = this.#options.machine;
+    watcher.hasBegun = true;
     watcher.toldUpTo = Math.min(first - 1, revision);
     sink.page(this.#pages.empty(watcher.toldUpTo));
     if (first <= revision) this.#options.revisionsInUse.note(first - 1);
     this.#enqueue(watcher);
-    return watcher;
   }
 
   /** Unpauses a watcher when its client asks for more. A watcher pauses after each page that has events. */
@@ -168,6 +211,8 @@ export class Watches implements HistoryListener {
    * Sends events to the queued watchers until this event loop turn's budget is spent. Schedules another turn for the rest.
    */
   turnEnds(): void {
+    // Only this method sends events. So no event leaves between a revocation and this check.
+    if (this.#checkedRevision !== this.#options.gate.revision) this.#checkPermissions();
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
     const readyUntilMs = clock.monotonicMs() + watchTurnMs;
@@ -194,6 +239,8 @@ export class Watches implements HistoryListener {
     if (!isDue && !this.#wasCompacted) return;
     this.#wasCompacted = false;
     if (isDue) {
+      // A token expires without a change of the permissions.
+      if (this.#options.gate.isEnabled) this.#checkPermissions();
       this.#pages.shared.clear();
       this.#recent.dropUpTo(this.#sweep.revision);
       this.#sweep = { number: this.#sweep.number + 1, atMs, revision };

@@ -1,0 +1,138 @@
+import { argon2 } from "../env/passwords.ts";
+import { decodeCommand, usersCommand } from "../kv/command.ts";
+import type { Status } from "../kv/result-status.ts";
+import { clusterLogin } from "../kv/users/login.ts";
+import { secretBytes, type UserChange } from "../kv/users/user-change.ts";
+import { ByteWriter } from "../lib/codec.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { Replica, ReplicaOptions } from "../replica/replica.ts";
+import { signingKeyLifeMs } from "../service/access/access-limits.ts";
+import type { AuditLog } from "../service/access/audit-log.ts";
+import { Logins } from "../service/access/logins.ts";
+import { PasswordChecks } from "../service/access/password-checks.ts";
+import { type Caller, ownSource } from "../service/caller.ts";
+import type { KvService } from "../service/kv-service.ts";
+import { isFresh, type ResetMark, readResetMark, resetMarkName } from "./reset-mark.ts";
+
+export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
+  readonly audit?: AuditLog | undefined;
+}
+
+/** The node repeats a change of its own if the outcome is not known after this many ms. */
+const proposalMs = 2000;
+
+/** Connects a node's logins and audit log. Proposes the changes that no user asks for: signing keys, and a reset. */
+export class NodeUsers {
+  readonly logins: Logins;
+  readonly #options: NodeUsersOptions;
+  readonly #replica: Replica;
+  readonly #service: KvService;
+  readonly #checks: PasswordChecks;
+  #mark: ResetMark | undefined;
+  #isProposing = false;
+  #owesWarning: boolean;
+
+  constructor(options: NodeUsersOptions, replica: Replica, service: KvService) {
+    const { env, config, audit } = options;
+    const { machine, time } = replica;
+    this.#options = options;
+    this.#replica = replica;
+    this.#service = service;
+    const checksPeers = "clusterKey" in config || "peerTls" in config;
+    this.#owesWarning = !checksPeers;
+    this.#checks = new PasswordChecks(env.clock, env.passwords ?? argon2);
+    this.logins = new Logins({
+      users: machine.users,
+      service,
+      time,
+      checks: this.#checks,
+      audit,
+      checksPeers,
+    });
+    this.#mark = readResetMark(env, config.dataDir);
+    if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
+  }
+
+  /** Called several times a second. */
+  tick(): void {
+    const { machine, time, driver } = this.#replica;
+    const { byName, signingKeys, meta } = machine.users;
+    this.#options.audit?.tick();
+    if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
+    if (byName.size === 0) return;
+    this.#service.gate.wallMs = time.wallMs;
+    const isKeyDue =
+      signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;
+    if (isKeyDue && driver.isReady && !this.#isProposing) this.#addSigningKey();
+    if (!meta.isEnabled || !this.#owesWarning) return;
+    this.#owesWarning = false;
+    this.#options.log(
+      "warn",
+      "Users are on, but anybody can get around them by connecting as a server; set clusterKey or peerTls on all servers",
+    );
+  }
+
+  membersChanged(): void {
+    const { list } = this.#replica.members.inForce;
+    this.#options.audit?.record({
+      event: "members",
+      members: list.map(({ nodeId, address, role }) => ({ nodeId, address, role })),
+    });
+  }
+
+  stop(): void {
+    this.#checks.stop();
+  }
+
+  #addSigningKey(): void {
+    const secret = new ByteWriter(secretBytes);
+    while (secret.length < secretBytes) secret.u32(this.#options.env.random32());
+    this.#propose({ type: "add-signing-key", secret: secret.view() });
+  }
+
+  #reset(mark: ResetMark): void {
+    if (!isFresh(mark, this.#options.env.clock.wallMs()))
+      return this.#dropMark(
+        'The reset of the users is ignored: its mark is damaged or over an hour old; run "kvraft auth reset" again',
+      );
+    this.#propose({ type: "reset", id: mark.id }, (status) => {
+      if (status === "OK")
+        this.#dropMark(
+          'Users are off after a reset, and everybody may do everything; set a password, then run "kvraft auth enable"',
+        );
+      else if (status === "ErrUsers")
+        this.#dropMark('The reset of the users was done before; see "kvraft auth status"');
+      else if (status === "ErrLevel")
+        this.#dropMark("The reset of the users is ignored: the cluster has no users");
+    });
+  }
+
+  /** The removal needs no sync, and may even fail: the state remembers the id of the reset. */
+  #dropMark(line: string): void {
+    const { env, config, log } = this.#options;
+    this.#mark = undefined;
+    log("warn", line);
+    try {
+      env.disk.remove(`${config.dataDir}/${resetMarkName}`);
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      log("warn", error.message);
+    }
+  }
+
+  #propose(change: UserChange, ended?: (status: Status) => void): void {
+    const end = (status: Status) => {
+      this.#isProposing = false;
+      ended?.(status);
+    };
+    const caller: Caller = {
+      ...{ source: ownSource, login: clusterLogin, remainingMs: proposalMs, mayForward: true },
+      done: ({ status }) => end(status),
+      refused: end,
+      unknown: () => end("CommitTimeout"),
+    };
+    const bytes = usersCommand(change);
+    this.#isProposing = true;
+    this.#service.propose(caller, decodeCommand(bytes), bytes, bytes);
+  }
+}

@@ -1,0 +1,94 @@
+import type { Append } from "../../env/appended-file.ts";
+import type { Clock } from "../../env/clock.ts";
+import type { UsersListener } from "../../kv/state.ts";
+import { boundBytesMax } from "../../kv/state-limits.ts";
+import type { Users } from "../../kv/users/user-table.ts";
+import { auditBacklogMax, auditedRefusalsMax } from "./access-limits.ts";
+import { describeKeys } from "./missing-right.ts";
+
+interface Refused {
+  readonly request: string;
+  readonly user: string | undefined;
+  readonly from?: string | undefined;
+  readonly reason: string;
+}
+
+/**
+ * Writes one line of JSON for each change of users or members, and for each refusal: see docs/permissions.md. A slow or
+ * failing file never delays a request. The log says how many records it has left out.
+ */
+export class AuditLog {
+  readonly #clock: Clock;
+  readonly #append: Append;
+  readonly #warn: (line: string) => void;
+  #backlog = "";
+  #isWriting = false;
+  #hasFailed = false;
+  #omitted = 0;
+  #second = { startMs: Number.NEGATIVE_INFINITY, refusals: 0 };
+
+  constructor(clock: Clock, append: Append, warn: (line: string) => void) {
+    this.#clock = clock;
+    this.#append = append;
+    this.#warn = warn;
+  }
+
+  record(fields: { readonly event: string; readonly [field: string]: unknown }): void {
+    if (this.#backlog.length >= auditBacklogMax) this.#omitted++;
+    else this.#backlog += `${JSON.stringify({ time: new Date(this.#clock.wallMs()), ...fields })}\n`;
+    if (!this.#hasFailed) this.#write();
+  }
+
+  refused(fields: Refused): void {
+    if (++this.#second.refusals > auditedRefusalsMax) this.#omitted++;
+    else this.record({ event: "refusal", ...fields });
+  }
+
+  /** Called several times a second. Once a second, reports omitted records and repeats a failed write. */
+  tick(): void {
+    const startMs = this.#clock.monotonicMs();
+    if (startMs - this.#second.startMs < 1000) return;
+    this.#second = { startMs, refusals: 0 };
+    if (this.#omitted > 0 && this.#backlog.length < auditBacklogMax) {
+      this.record({ event: "omitted", count: this.#omitted });
+      this.#omitted = 0;
+    }
+    this.#write();
+  }
+
+  /** Returns the listener for the state machine. It copies named fields only, so no hash or secret reaches the file. */
+  listenerFor(users: Users): UsersListener {
+    return {
+      changed: ({ change }, user) =>
+        this.record({
+          ...{ event: "change", change: change.type, number: users.meta.revision, user },
+          ...("user" in change && { name: change.user }),
+          ...("role" in change && { role: change.role }),
+          ...("range" in change && {
+            access: change.access,
+            keys: describeKeys(change.range, boundBytesMax),
+          }),
+        }),
+      denied: (request, principal) => {
+        const reason = "The permission was missing when the command was applied";
+        this.refused({ request, user: users.withPrincipal(principal)?.name, reason });
+      },
+    };
+  }
+
+  #write(): void {
+    if (this.#isWriting || this.#backlog === "") return;
+    this.#isWriting = true;
+    const text = this.#backlog;
+    // A failed write may have left half a line.
+    this.#append(this.#hasFailed ? `\n${text}` : text, (failure) => {
+      this.#isWriting = false;
+      if (failure !== undefined && !this.#hasFailed)
+        this.#warn(`Cannot write the audit log: ${failure}; the server tries again every second`);
+      this.#hasFailed = failure !== undefined;
+      if (this.#hasFailed) return;
+      this.#backlog = this.#backlog.slice(text.length);
+      this.#write();
+    });
+  }
+}

@@ -1,0 +1,100 @@
+import { clusterLogin, type Login } from "../../kv/users/login.ts";
+import type { PlainRequestType } from "../../kv/users/permissions.ts";
+import { decodeCredential, encodeGrant, passwordBytesMax } from "../../kv/users/user-messages.ts";
+import { ByteReader } from "../../lib/codec.ts";
+import type { Connection } from "../../rpc/connection.ts";
+import { decodeChangeMembers, decodeJoin } from "../../rpc/member-messages.ts";
+import { method } from "../../rpc/method.ts";
+import { isForwarded, isStale, type RequestHead } from "../../rpc/request.ts";
+import type { Problem } from "../command-limits.ts";
+import type { ConnectionInfo } from "../connection-info.ts";
+import type { Replies, ReplyTo } from "../replies.ts";
+import type { Logins } from "./logins.ts";
+
+/** Returns who has sent a request. Only a member can name a user in the head of a request. */
+export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestHead): Login | undefined {
+  if (context?.peer === undefined) return context?.login;
+  if ((head.options & isForwarded) === 0) return clusterLogin;
+  return head.principal === 0 ? undefined : head;
+}
+
+/** The request type of each method that `KvService` does not check. A method that is missing here is refused. */
+export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
+  [method.isLeader, "is-leader"],
+  [method.status, "status"],
+  [method.members, "members"],
+  [method.changeMembers, "change-members"],
+  [method.transferLeader, "transfer-leader"],
+  [method.openSnapshot, "snapshot"],
+  [method.readSnapshot, "snapshot"],
+  [method.join, "join"],
+  [method.login, "login"],
+  [method.hashPassword, "hash-password"],
+  [method.users, "users-status"],
+]);
+
+/** Returns the arguments of a request for the audit log, or undefined if the request is not logged. `reader` stays put. */
+export function auditDetailsOf(
+  number: number,
+  { source, offset, remaining }: ByteReader,
+): object | undefined {
+  const reader = new ByteReader(source, offset, offset + remaining);
+  if (number === method.changeMembers) return { change: decodeChangeMembers(reader) };
+  if (number === method.transferLeader) return { to: reader.id() };
+  if (number === method.join) return { server: decodeJoin(reader) };
+  return number === method.openSnapshot ? {} : undefined;
+}
+
+/** Connects `Logins` to kvraft's wire protocol (kv/users/user-messages.ts). */
+export class LoginRequests {
+  readonly #logins: Logins;
+  readonly #replies: Replies;
+
+  constructor(logins: Logins, replies: Replies) {
+    this.#logins = logins;
+    this.#replies = replies;
+  }
+
+  /** Handles a request about users. Returns false for any other request. Throws DecodeError. */
+  dispatch(replyTo: ReplyTo, reader: ByteReader, head: RequestHead): boolean {
+    const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
+    if (replyTo.method === method.login) this.#login(replyTo, reader);
+    else if (replyTo.method === method.hashPassword) {
+      const password = reader.text(passwordBytesMax);
+      reader.end();
+      this.#logins.hash(asker, password, (hash) => this.#answer(replyTo, hash));
+    } else if (replyTo.method === method.users) {
+      reader.end();
+      this.#logins.view(asker, (head.options & isStale) !== 0, (view) =>
+        this.#answer(replyTo, "status" in view ? view : JSON.stringify(view)),
+      );
+    } else return false;
+    return true;
+  }
+
+  #login(replyTo: ReplyTo, reader: ByteReader): void {
+    const credential = decodeCredential(reader);
+    reader.end();
+    const { connection } = replyTo;
+    const info = connection.context!;
+    connection.hold(loginBytes);
+    this.#logins.login(
+      credential,
+      { remote: connection.remote, certificateName: info.certificateName },
+      (verdict) => {
+        connection.hold(-loginBytes);
+        if ("status" in verdict) return this.#answer(replyTo, verdict);
+        info.login = verdict.login;
+        this.#replies.answer(replyTo, "OK", (body) => encodeGrant(body, verdict));
+      },
+    );
+  }
+
+  #answer(replyTo: ReplyTo, answer: string | Problem): void {
+    if (typeof answer === "string") this.#replies.answer(replyTo, "OK", (body) => body.text(answer));
+    else this.#replies.refuse(replyTo, answer.status, answer.text);
+  }
+}
+
+/** The most memory that a waiting login takes, in bytes. */
+const loginBytes = 4096;

@@ -1,0 +1,161 @@
+import type { Login } from "../../kv/users/login.ts";
+import { isPermitted } from "../../kv/users/permissions.ts";
+import type { Credential, Grant, UsersView } from "../../kv/users/user-messages.ts";
+import type { User } from "../../kv/users/user-rows.ts";
+import type { Users } from "../../kv/users/user-table.ts";
+import type { ClusterTime } from "../../replica/cluster-time.ts";
+import type { Asker, Source } from "../caller.ts";
+import type { Problem } from "../command-limits.ts";
+import type { KvService } from "../kv-service.ts";
+import { tokenLifeMs } from "./access-limits.ts";
+import type { AuditLog } from "./audit-log.ts";
+import { expiredText } from "./gate.ts";
+import type { PasswordChecks } from "./password-checks.ts";
+import { claimsOf, signToken } from "./tokens.ts";
+import { viewOf } from "./users-view.ts";
+
+export interface LoginsOptions {
+  readonly users: Users;
+  readonly service: Pick<KvService, "gate" | "afterBarrier">;
+  readonly time: Pick<ClusterTime, "wallMs">;
+  readonly checks: PasswordChecks;
+  readonly audit: AuditLog | undefined;
+  /** Whether servers must prove that they are members, by a cluster key or by certificates. */
+  readonly checksPeers: boolean;
+}
+
+/** Where a login comes from. `certificateName` is the name in the client's certificate, if that was verified. */
+export interface Origin extends Pick<Source, "remote"> {
+  readonly certificateName?: string | undefined;
+}
+
+/** A successful login. The adapter puts `login` into the client's later requests. */
+export interface Admitted extends Grant {
+  readonly login: Login | undefined;
+}
+
+type Verdict = Admitted | Problem;
+
+const anonymous: Admitted = { name: "", token: "", lifeMs: 0, login: undefined };
+const notCurrent: Problem = {
+  status: "ErrWrongLeader",
+  text: "This node cannot find out whether it knows the newest users",
+};
+
+/** Answers logins and questions about users on any node, independently of the network protocol. */
+export class Logins {
+  readonly #options: LoginsOptions;
+
+  constructor(options: LoginsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Checks a credential, and calls `done` once, now or later. A node without a leader accepts what its own state accepts, so
+   * that status and stale reads still work. That is safe, because each request checks the user's generation again. The
+   * refusals of such a node are retryable.
+   */
+  login(credential: Credential, origin: Origin, done: (verdict: Verdict) => void): void {
+    const { service, users, audit } = this.#options;
+    const atOnce = credential.type === "token" ? this.#byToken(credential.token) : undefined;
+    if (atOnce !== undefined && "login" in atOnce) return done(atOnce);
+    service.afterBarrier((isCurrent) => {
+      const name = credential.type === "password" ? credential.user : origin.certificateName;
+      const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
+      const settle = (verdict: Verdict) => {
+        if ("login" in verdict) return done(verdict);
+        if (user === undefined && !service.gate.isEnabled) return done(anonymous);
+        // The log names only real users: an unknown name is often a password that was typed into the wrong field.
+        audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
+        done(isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` });
+      };
+      if (credential.type === "token") settle(this.#byToken(credential.token));
+      else if (credential.type === "certificate") settle(byCertificate(name, user));
+      else if (user === undefined && !service.gate.isEnabled) done(anonymous);
+      else
+        this.#options.checks.check({
+          ...{ name: credential.user, user, password: credential.password, host: hostOf(origin) },
+          done: (isRight) =>
+            settle(typeof isRight === "boolean" ? this.#byPassword(isRight ? user : undefined) : isRight),
+        });
+    });
+  }
+
+  /** Hashes a password for the changes `add-user` and `set-password`. */
+  hash(asker: Asker, password: string, done: (hash: string | Problem) => void): void {
+    const { service, checks } = this.#options;
+    if (password === "") return done({ status: "NoKeyValue", text: "A password must not be empty" });
+    service.afterBarrier((isCurrent) => {
+      const problem = isCurrent ? service.gate.refusalOf(asker, { type: "hash-password" }) : notCurrent;
+      if (problem !== undefined) done(problem);
+      else checks.hash(password, hostOf(asker.source), done);
+    });
+  }
+
+  /** Returns the users and roles that the asker may see. The answer is linearizable unless `isStale` is set. */
+  view(asker: Asker, isStale: boolean, done: (view: UsersView | Problem) => void): void {
+    const { service, users, checksPeers } = this.#options;
+    const answer = (isCurrent: boolean) => {
+      if (!isCurrent) return done(notCurrent);
+      if (!asker.source.isOpen || asker.source.isBacklogged())
+        return done({ status: "ErrBusy", text: "The client does not read its replies" });
+      // A client whose login has ended has to log in again. It must not take the view of a stranger for its own.
+      const problem = service.gate.refusalOf(asker, {
+        type: asker.login === undefined ? "users-status" : "status",
+      });
+      if (problem !== undefined) return done(problem);
+      const isComplete = isPermitted({ type: "list-users" }, service.gate.rightsOf(asker.login));
+      done({ ...viewOf(users, users.userOf(asker.login), isComplete), ...(isComplete && { checksPeers }) });
+    };
+    if (isStale) answer(true);
+    else service.afterBarrier(answer);
+  }
+
+  /** `user` is the user whose password was right. The password may have changed while it was checked. */
+  #byPassword(user: User | undefined): Verdict {
+    const { users, time } = this.#options;
+    if (user === undefined || users.userOf(loginOf(user)) === undefined)
+      return refusal("The name or the password is wrong");
+    const [key] = users.signingKeys;
+    if (key === undefined)
+      return { status: "ErrBusy", text: "The cluster has no key for tokens yet; try again in a moment" };
+    const login = loginOf(user);
+    const token = signToken(login, Math.floor(time.wallMs) + tokenLifeMs, key);
+    return { name: user.name, token, lifeMs: tokenLifeMs, login };
+  }
+
+  #byToken(token: string): Verdict {
+    const { users, time } = this.#options;
+    const login = claimsOf(token, users.signingKeys);
+    if (login === undefined)
+      return refusal("The token is damaged, very old, or from another cluster; log in again");
+    const lifeMs = Math.floor(login.expiresMs - time.wallMs);
+    if (lifeMs <= 0) return refusal(expiredText);
+    const user = users.userOf(login);
+    if (user === undefined)
+      return refusal("The user of the token was deleted or has a new password; log in again");
+    return { name: user.name, token: "", lifeMs, login };
+  }
+}
+
+/** A certificate gets no token, because the token would outlive a revocation of the certificate. */
+function byCertificate(name: string | undefined, user: User | undefined): Verdict {
+  if (user !== undefined) return { name: user.name, token: "", lifeMs: 0, login: loginOf(user) };
+  if (name === undefined)
+    return refusal("The connection has no verified client certificate; log in with a password");
+  return refusal(
+    `The certificate names ${JSON.stringify(name.slice(0, 255))}, who is no user; add that user, or log in with a password`,
+  );
+}
+
+function loginOf({ principal, generation }: User): Login {
+  return { principal, userGeneration: generation, expiresMs: undefined };
+}
+
+function refusal(text: string): Problem {
+  return { status: "ErrUnauthenticated", text };
+}
+
+function hostOf({ remote = "" }: Origin): string {
+  return remote.replace(/:\d+$/, "");
+}

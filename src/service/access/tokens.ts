@@ -1,0 +1,38 @@
+/**
+ * A token proves to any node of one cluster that a user has logged in. The nodes store nothing about it.
+ *
+ *     token  := base64url of (claims, HMAC-SHA-256 of the claims)           64 characters
+ *     claims := principal u32, userGeneration u32, expiresMs u53
+ */
+import { HmacKey } from "../../env/hmac-key.ts";
+import type { Login } from "../../kv/users/login.ts";
+import type { SigningKey } from "../../kv/users/user-rows.ts";
+import { ByteReader, ByteWriter } from "../../lib/codec.ts";
+
+const claimsBytes = 16;
+
+export function signToken(
+  { principal, userGeneration }: Login,
+  expiresMs: number,
+  { secret }: SigningKey,
+): string {
+  const writer = new ByteWriter(48);
+  writer.u32(principal);
+  writer.u32(userGeneration);
+  writer.u53(expiresMs);
+  writer.raw(new HmacKey(secret).sign(writer.view()));
+  return Buffer.from(writer.view()).toString("base64url");
+}
+
+/** Returns the claims of a token that one of the keys has signed, else undefined. The token may have expired. */
+export function claimsOf(
+  token: string,
+  keys: readonly SigningKey[],
+): (Login & { readonly expiresMs: number }) | undefined {
+  if (!/^[\w-]{64}$/.test(token)) return undefined;
+  const bytes = Buffer.from(token, "base64url");
+  const [claims, signature] = [bytes.subarray(0, claimsBytes), bytes.subarray(claimsBytes)];
+  if (!keys.some(({ secret }) => new HmacKey(secret).hasSigned(claims, signature))) return undefined;
+  const reader = new ByteReader(claims);
+  return { principal: reader.u32(), userGeneration: reader.u32(), expiresMs: reader.u53() };
+}
