@@ -34,6 +34,9 @@ servers:
 # Where this server keeps its data, relative to the folder it is started in. The default is data/server<me + 1>.
 # dataDir: data/server1
 
+# A file for one line of JSON for each change of users or members, and for each refusal (docs/permissions.md).
+# auditLog: none
+
 # tick <= heartbeat < electionMin < electionMax. The same on every server.
 # timings:
 #   tick: 10ms          # the unit in which the others are counted

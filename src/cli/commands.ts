@@ -1,4 +1,5 @@
 import { parseCommandLine } from "./args.ts";
+import { authResetCommand } from "./auth/reset.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
 import type { Command, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
@@ -23,7 +24,13 @@ const groups: readonly CommandGroup[] = [
   { title: "Users and roles", commands: accessCommands },
   {
     title: "Backup and repair",
-    commands: [snapshotSaveCommand, snapshotInspectCommand, snapshotRestoreCommand, doctorCommand],
+    commands: [
+      snapshotSaveCommand,
+      snapshotInspectCommand,
+      snapshotRestoreCommand,
+      doctorCommand,
+      authResetCommand,
+    ],
   },
   { title: "Other", commands: [versionCommand, makeHelpCommand(() => groups)] },
 ];

@@ -34,6 +34,8 @@ export interface ServerConfig {
   readonly peerListen?: Address;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
+  /** The file that records changes of users and members, and refusals. Absent if there is no audit log. */
+  readonly auditLog?: string;
   readonly timings: Timings;
   readonly limits: Limits;
   readonly history: History;

@@ -43,7 +43,16 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   const [before, after] = [historyText(running.history), historyText(file.history)];
   if (before !== after) changed.push(`history: ${before} → ${after}`);
   if (running.logLevel !== file.logLevel) changed.push(`logLevel: ${running.logLevel} → ${file.logLevel}`);
-  for (const key of ["me", "servers", "listen", "peerListen", "dataDir", "timings", "levelMax"] as const)
+  for (const key of [
+    "me",
+    "servers",
+    "listen",
+    "peerListen",
+    "dataDir",
+    "auditLog",
+    "timings",
+    "levelMax",
+  ] as const)
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
   const { logLevel, history } = file;
   return { config: { ...running, logLevel, history, limits }, changed, restart };

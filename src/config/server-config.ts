@@ -42,6 +42,7 @@ export function parseServerConfig(
   const listen = readListen(file, "listen");
   const peerListen = readPeerListen(file, servers?.[me ?? -1]);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
+  const auditLog = readPath(file, "auditLog", "none");
   const timings = readTimings(file.mapping("timings"));
   const limits = readLimits(file.mapping("limits"));
   const history = readHistory(file.mapping("history"));
@@ -50,6 +51,7 @@ export function parseServerConfig(
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
+  if (auditLog !== "none") Object.assign(config, { auditLog });
   const own = config.servers[config.me]!;
   const listens = {
     ...(isElsewhere(listen, own) && { listen }),
@@ -66,6 +68,7 @@ export const serverKeys = [
   "listen",
   "peerListen",
   "dataDir",
+  "auditLog",
   "timings",
   "limits",
   "history",

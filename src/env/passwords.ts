@@ -1,4 +1,4 @@
-/** Hashes and checks passwords. Both take tens of milliseconds, outside of the event loop. `done` is never called at once. */
+/** Hashes and checks passwords. Both take tens of ms, outside of the event loop. `done` is never called at once. */
 export interface Passwords {
   /** Calls `done` with a salted hash, or with undefined if there is not enough memory. */
   hash(password: string, done: (hash: string | undefined) => void): void;

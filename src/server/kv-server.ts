@@ -1,5 +1,6 @@
 import type { ListedServer, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
+import { appendTo } from "../env/appended-file.ts";
 import type { Timer } from "../env/clock.ts";
 import type { DiskLock } from "../env/disk.ts";
 import type { Env } from "../env/env.ts";
@@ -20,6 +21,7 @@ import { type Frame, frameKind } from "../rpc/frame.ts";
 import { firstServers, type Hello, noId } from "../rpc/hello.ts";
 import type { Greeting } from "../rpc/listener.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
+import { AuditLog } from "../service/access/audit-log.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
 import { answerUnformed } from "../service/unformed-requests.ts";
@@ -88,6 +90,7 @@ export class KVServer {
     closeWhere: (mustClose, text) => this.#ports.closeWhere("peer", mustClose, text),
   });
   readonly #admission = new PeerAdmission();
+  readonly #audit: AuditLog | undefined;
   #formation: Formation | undefined;
   #joining: Joining | undefined;
   #node: Node | undefined;
@@ -135,6 +138,10 @@ export class KVServer {
     this.#folder = folder;
     this.stopped = this.#ended.promise.finally(() => lock.release());
     try {
+      if (config.auditLog !== undefined)
+        this.#audit = new AuditLog(env.clock, appendTo(config.auditLog, "auditLog"), (line) =>
+          log("warn", line),
+        );
       this.#ports = this.#openPorts();
     } catch (error) {
       folder.close(false);
@@ -222,6 +229,7 @@ export class KVServer {
       folder: this.#folder,
       ...(join && { join }),
       prng: new Prng(seed),
+      audit: this.#audit,
       log: this.#log,
       failed: (error) => this.#fail(error),
       membersChanged: (removed) => {

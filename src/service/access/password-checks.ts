@@ -67,7 +67,7 @@ export class PasswordChecks {
     const delays = user === undefined ? this.#delays.invented : this.#delays.real;
     const waitMs = delays.waitMs(pair, this.#clock.monotonicMs());
     if (waitMs > 0) {
-      const text = `Too many wrong passwords for this user came from this address; try again in ${Math.ceil(waitMs / 1000)} s`;
+      const text = `Too many wrong passwords for this user from this address; try again in ${Math.ceil(waitMs / 1000)} s`;
       return done({ status: "ErrBusy", text });
     }
     const following = this.#following.get(pair);

@@ -6,7 +6,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: 'if (admission.kind === "duplicate") caller.done(admission.result);',
+      from: 'if (admission.kind === "duplicate")\n      caller.done(resultForRetry(admission.result, command, this.gate.rightsOf(caller.login)));',
       to: `if (admission.kind === "duplicate")
       caller.done({ ...admission.result, revision: this.#options.machine.revision });`,
     },

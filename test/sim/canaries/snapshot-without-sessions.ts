@@ -5,7 +5,7 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/snapshot-requests.ts",
-      from: "const scan = store.scanDurable({ limit: localPrefix, withHistory });",
+      from: "const scan = store.scanDurable({ limit, withHistory });",
       to: "const scan = store.scanDurable({ limit: new Uint8Array([0x73]), withHistory });",
     },
   ],

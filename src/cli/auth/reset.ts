@@ -1,0 +1,35 @@
+import { usageError } from "../args.ts";
+import type { Command } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { jsonLine } from "../output.ts";
+
+export const authResetCommand: Command = {
+  name: "auth reset",
+  summary: "Switch users off when no administrator can log in",
+  usage: "<data folder>",
+  argumentsMin: 1,
+  argumentsMax: 1,
+  flags: [],
+  details: [
+    "Stop one server, run this command on its data folder (dataDir), and start the server within an hour.",
+    "The server then switches users off in the whole cluster, once. That needs a majority of the servers.",
+    "Keys, users and roles stay. All tokens end. Until `kvraft auth enable`, every client may do everything.",
+    "",
+    "Exit status:",
+    "  0  the folder is marked",
+    "  2  the folder is in use, or is not a data folder",
+  ].join("\n"),
+  examples: ["kvraft auth reset data/server1"],
+  run: async (context, call) => {
+    const folder = call.positionals[0]!;
+    if (folder === "")
+      throw usageError('the data folder is "", must be a path like data/server1', authResetCommand);
+    const { realEnv } = await import("../../env/real-env.ts");
+    const { writeResetMark } = await import("../../server/reset-mark.ts");
+    writeResetMark(realEnv(), folder);
+    const advice =
+      "Marked. Start this server within an hour: it will switch users off in the whole cluster.\n";
+    context.stdout.write(call.settings.format === "json" ? jsonLine({ folder, marked: true }) : advice);
+    return exitStatus.done;
+  },
+};
