@@ -59,6 +59,7 @@ servers:
 #   logTailBytes: 64MiB       # or fewer, when they take so many bytes
 #   agreementEntries: 4096    # the nodes compare the hashes of their states once in so many entries; 0 for never
 #   uncommittedBytes: 64MiB   # commands no majority has stored yet; a further one is refused as busy
+#   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota
 
 # How much of the past can be read, as "kvraft get --revision" and "kvraft history" do. What keeps the least applies. The
 # leader's setting counts. The last minute is always kept, and for some minutes what clients are reading: 0 keeps only that.
@@ -72,6 +73,12 @@ servers:
 # levelMax: 65535
 
 # error, warn, info or debug. SIGHUP makes a server without a terminal read this file again: logLevel, history,
-# connections, requestsInFlight, logTailEntries, logTailBytes and uncommittedBytes change at once, the rest at the next
-# start.
+# connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes and quotaBytes change at once, the rest
+# at the next start.
 # logLevel: info
+
+# text, or json for one object on each line.
+# logFormat: text
+
+# A request that takes this long is logged with its stages; 0s logs none.
+# slowRequest: 500ms

@@ -104,7 +104,11 @@ export class ClientCore {
       return Promise.all(search.ends.map((end) => end.close()));
     };
     this.#closers.add(close);
-    return run(calls).finally(close);
+    try {
+      return await run(calls);
+    } finally {
+      await close();
+    }
   }
 
   checkOpen(what: string): void {

@@ -40,6 +40,10 @@ export interface ServerConfig {
   readonly limits: Limits;
   readonly history: History;
   readonly logLevel: LogLevel;
+  /** Undefined means `text`. */
+  readonly logFormat?: LogFormat | undefined;
+  /** A request that takes this many ms is logged; 0 logs none. Undefined means `defaultSlowRequestMs`. */
+  readonly slowRequestMs?: number | undefined;
   /**
    * Caps the cluster's feature level, which decides the commands that the Raft log may contain (kv/DESIGN.md). As leader,
    * this server does not raise the level above this number. Undefined means no cap.
@@ -103,6 +107,8 @@ export interface Limits {
    * yet applied.
    */
   readonly uncommittedBytes: number;
+  /** The leader refuses writes that need space while its log and store take more bytes than this. 0 means no quota. */
+  readonly quotaBytes: number;
 }
 
 /**
@@ -123,6 +129,8 @@ export interface History {
 
 /** Which messages a server logs. Each level includes the levels before it, so `warn` also logs errors. */
 export type LogLevel = "error" | "warn" | "info" | "debug";
+
+export type LogFormat = "text" | "json";
 
 /** The configuration of a client. */
 export interface ClientConfig {
@@ -156,6 +164,7 @@ export const defaultLimits: Limits = {
   agreementEntries: 4096,
   logTailBytes: 64 * 1024 * 1024,
   uncommittedBytes: 64 * 1024 * 1024,
+  quotaBytes: 0,
 };
 
 export const defaultHistory: History = {
@@ -166,6 +175,7 @@ export const defaultHistory: History = {
 };
 
 export const defaultLogLevel: LogLevel = "info";
+export const defaultSlowRequestMs = 500;
 
 export const defaultTimeoutMs = 5_000;
 /** The maximum size of a configuration file in bytes. The longest list of servers needs less than 1% of this. */

@@ -58,7 +58,7 @@ export class GivenSettings {
     const name = variableOf(path);
     this.#known.add(name);
     const flag = this.#flags.get(path);
-    if (flag !== undefined) return { text: flag, from: `--${path}` };
+    if (flag !== undefined) return { text: flag, from: flagOf(path) };
     const text = this.#variables.get(name);
     return text === undefined ? undefined : { text, from: name };
   }
@@ -84,6 +84,11 @@ export class GivenSettings {
       )
       .map((name) => ({ name, near: nearest(name, known) }));
   }
+}
+
+/** Example: the flag for `logLevel` is `--log-level`. */
+function flagOf(path: string): string {
+  return `--${path.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
 
 export function variableOf(path: string): string {

@@ -11,6 +11,7 @@ export const liveLimits = [
   "logTailEntries",
   "logTailBytes",
   "uncommittedBytes",
+  "quotaBytes",
 ] as const satisfies readonly (keyof Limits)[];
 
 export interface Reload {
@@ -54,6 +55,8 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "levelMax",
   ] as const)
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
+  if (running.logFormat !== file.logFormat) restart.push("logFormat");
+  if (running.slowRequestMs !== file.slowRequestMs) restart.push("slowRequest");
   const { logLevel, history } = file;
   return { config: { ...running, logLevel, history, limits }, changed, restart };
 }

@@ -5,10 +5,12 @@ import {
   defaultHistory,
   defaultLimits,
   defaultLogLevel,
+  defaultSlowRequestMs,
   defaultTimings,
   type History,
   type Limits,
   type ListedServer,
+  type LogFormat,
   type LogLevel,
   peerAddressOf,
   type ServerConfig,
@@ -47,6 +49,7 @@ export function parseServerConfig(
   const limits = readLimits(file.mapping("limits"));
   const history = readHistory(file.mapping("history"));
   const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel);
+  const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
@@ -58,7 +61,10 @@ export function parseServerConfig(
     ...(isElsewhere(peerListen, peerAddressOf(own)) && { peerListen }),
   };
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
-  return { config: { ...config, ...listens, ...held }, warnings: [...ignored, ...warningsOf(config, file)] };
+  return {
+    config: { ...config, ...listens, ...logging, ...held },
+    warnings: [...ignored, ...warningsOf(config, file)],
+  };
 }
 
 /** The top-level keys of a server's configuration file. */
@@ -73,8 +79,25 @@ export const serverKeys = [
   "limits",
   "history",
   "logLevel",
+  "logFormat",
+  "slowRequest",
   "levelMax",
 ] as const;
+
+/** Returns the settings `logFormat` and `slowRequest`, unless they have their defaults. */
+function readLogging(file: Mapping): Pick<ServerConfig, "logFormat" | "slowRequestMs"> {
+  const logFormat = readWord<LogFormat>(file, "logFormat", ["text", "json"], "text");
+  const slowRequestMs = readDuration(
+    file,
+    "slowRequest",
+    { min: 0, max: 60 * minuteMs },
+    defaultSlowRequestMs,
+  );
+  return {
+    ...(logFormat !== "text" && { logFormat }),
+    ...(slowRequestMs !== defaultSlowRequestMs && { slowRequestMs }),
+  };
+}
 
 function isElsewhere(listen: Address | undefined, own: Address): listen is Address {
   return listen !== undefined && placeOf(listen) !== placeOf(own);
@@ -132,6 +155,7 @@ const sizeRanges: Record<string, Range> = {
   memtableBytes: { min: 4096, max: 1024 * mebibyte },
   segmentBytes: { min: 4096, max: 1024 * mebibyte },
   logTailBytes: { min: 0, max: 1024 * 1024 * mebibyte },
+  quotaBytes: { min: 0, max: 1024 * 1024 * 1024 * mebibyte },
   uncommittedBytes: { min: 4096, max: 1024 * mebibyte },
 };
 
@@ -219,6 +243,7 @@ function readLimits(from: Mapping): Limits | undefined {
       defaultLimits.agreementEntries,
     ),
     uncommittedBytes: size("uncommittedBytes"),
+    quotaBytes: size("quotaBytes"),
   };
   if (!isComplete<Limits>(limits)) return undefined;
   const least = limits.keyBytes + limits.valueBytes + putOverheadBytes;
@@ -228,6 +253,17 @@ function readLimits(from: Mapping): Limits | undefined {
     const found = formatSize(limits[key]) + (from.has(key) ? "" : " (the default)");
     const wanted = `at least ${least}: keyBytes, valueBytes and ${formatSize(putOverheadBytes)} around them`;
     from.problems.add(line, from.pathOf(key), found, wanted);
+  }
+  // The newest segment of the log is never deleted. With a smaller quota, even an empty database could refuse all writes.
+  const quotaBytesMin = 2 * limits.segmentBytes;
+  if (limits.quotaBytes > 0 && limits.quotaBytes < quotaBytesMin) {
+    const wanted = `at least ${formatSize(quotaBytesMin)} (twice segmentBytes), or 0 for no quota`;
+    from.problems.add(
+      from.lineOf("quotaBytes"),
+      from.pathOf("quotaBytes"),
+      formatSize(limits.quotaBytes),
+      wanted,
+    );
   }
   return limits;
 }

@@ -2,6 +2,7 @@ import type { Clock } from "./clock.ts";
 import type { Disk } from "./disk.ts";
 import type { Net } from "./net.ts";
 import type { Passwords } from "./passwords.ts";
+import type { ProcessUsage } from "./process-usage.ts";
 import type { Tables } from "./tables.ts";
 import type { Workers } from "./workers.ts";
 
@@ -17,6 +18,9 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
+  /** Only for metrics and the log. A simulated machine has neither. */
+  readonly usage?: () => ProcessUsage;
+  readonly freeDiskBytes?: (folder: string) => number | undefined;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
   /** Replaces argon2id. Set only where time is virtual. */

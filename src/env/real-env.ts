@@ -4,6 +4,7 @@ import { BunNet } from "./bun-net.ts";
 import { BunWorkers } from "./bun-workers.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import type { Env } from "./env.ts";
+import { freeDiskBytes, processUsage } from "./process-usage.ts";
 import { SqliteTables } from "./sqlite-tables.ts";
 
 /** The file that a worker runs: the binary, or `main.ts` when kvraft runs from source. */
@@ -20,6 +21,8 @@ export function realEnv(): Env {
     tables: new SqliteTables(),
     workers: new BunWorkers(workerProgram),
     descriptorsMax: descriptorLimit(),
+    usage: processUsage,
+    freeDiskBytes,
     collect: () => Bun.gc(false),
     random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
   };

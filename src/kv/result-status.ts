@@ -30,6 +30,7 @@
  * - `ErrPermission`     the user may not make this request; nothing was appended
  * - `ErrPermissionLost` the user lost the permission while the command was under way; nothing was changed
  * - `ErrUsers`          users or roles cannot be changed like this, and the payload says why; nothing was changed
+ * - `ErrQuota`          the leader's data folder is over its quota, and the write needs space; nothing was appended
  */
 export const statuses = [
   "OK",
@@ -60,6 +61,7 @@ export const statuses = [
   "ErrPermission",
   "ErrPermissionLost",
   "ErrUsers",
+  "ErrQuota",
 ] as const;
 
 export type Status = (typeof statuses)[number];
@@ -94,6 +96,7 @@ const decided = {
   ErrPermission: false,
   ErrPermissionLost: true,
   ErrUsers: true,
+  ErrQuota: false,
 } as const satisfies Record<Status, boolean>;
 
 export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends true ? Each : never }[Status];

@@ -205,7 +205,7 @@ export class StateMachine {
     return this.#state.bootsChanges;
   }
 
-  get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf"> {
+  get leases(): Pick<LeaseTable, "size" | "first" | "get" | "keysOf" | "counts" | "attachedBytes"> {
     return this.#state.leases;
   }
 

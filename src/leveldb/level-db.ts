@@ -22,7 +22,7 @@ import type { InstallState } from "./install/install-messages.ts";
 import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
 import { type IteratorOptions, type LevelDBOptions, type ReadOptions, Snapshot, viewOf } from "./options.ts";
-import { approximateSize, propertyOf, type Range } from "./properties.ts";
+import { approximateSize, propertyOf, type Range, type StoreState } from "./properties.ts";
 import {
   expiryIn,
   type FoundExpiry,
@@ -445,8 +445,13 @@ export class LevelDB {
    */
   getProperty(name: string): string | undefined {
     this.#checkOpen();
+    return propertyOf(name, this.state);
+  }
+
+  /** The numbers behind the properties. */
+  get state(): StoreState {
     const { runs, sealed, work, spaceRatio, mergeDebtBytes } = this.#upkeep;
-    return propertyOf(name, {
+    return {
       runs,
       memtableBytes: this.#memtable.bytes,
       sealedBytes: this.#sealedBytes,
@@ -457,7 +462,7 @@ export class LevelDB {
       work,
       spaceRatio,
       mergeDebtBytes,
-    });
+    };
   }
 
   /** Estimates the bytes on disk for each range of keys. Unflushed writes are not included. */

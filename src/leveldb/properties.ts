@@ -55,7 +55,7 @@ export function propertyOf(name: string, state: StoreState): string | undefined 
     case "kvraft.files":
       return String(state.runs.runs.reduce((sum, run) => sum + run.parts.length, 0));
     case "kvraft.file-bytes":
-      return String(state.runs.runs.reduce((sum, run) => sum + bytesOf(run), 0));
+      return String(fileBytesOf(state));
     case "kvraft.write-pressure":
       return state.pressure.toFixed(3);
     case "kvraft.write-stalls":
@@ -67,6 +67,10 @@ export function propertyOf(name: string, state: StoreState): string | undefined 
     default:
       return undefined;
   }
+}
+
+export function fileBytesOf({ runs }: StoreState): number {
+  return runs.runs.reduce((sum, run) => sum + bytesOf(run), 0);
 }
 
 /** Estimates the bytes on disk for a range of keys. Unflushed writes are not included. */

@@ -12,9 +12,11 @@ export interface Linked<Item> {
 export class LinkedList<Item extends Linked<Item>> {
   first: Item | undefined = undefined;
   last: Item | undefined = undefined;
+  size = 0;
 
   add(item: Item): void {
     item.isListed = true;
+    this.size++;
     item.previous = this.last;
     item.next = undefined;
     if (this.last === undefined) this.first = item;
@@ -25,6 +27,7 @@ export class LinkedList<Item extends Linked<Item>> {
   remove(item: Item): void {
     if (!item.isListed) return;
     item.isListed = false;
+    this.size--;
     if (item.previous === undefined) this.first = item.next;
     else item.previous.next = item.next;
     if (item.next === undefined) this.last = item.previous;

@@ -40,7 +40,7 @@ export interface RaftOptions {
    */
   readonly uncommittedBytesMax: number;
   /** Receives a line of text for the debug log whenever this node's role changes. */
-  readonly trace?: (line: string) => void;
+  readonly trace?: (line: string, newRole: Role, newTerm: Term) => void;
 }
 
 export type StartResult =

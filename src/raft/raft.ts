@@ -594,6 +594,6 @@ export class Raft {
     const { trace, id } = this.#options;
     if (trace === undefined || (role === this.#role && term === this.#term)) return;
     const terms = term === this.#term ? `term ${term}` : `term ${this.#term}→${term}`;
-    trace(`${id} ${this.#role}→${role} ${terms} (${why})`);
+    trace(`${id} ${this.#role}→${role} ${terms} (${why})`, role, term);
   }
 }

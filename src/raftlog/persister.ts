@@ -136,6 +136,11 @@ export class Persister implements LogView {
     return bytes;
   }
 
+  /** The memory that the cache of the newest entries takes. */
+  get cachedBytes(): number {
+    return this.#tail.bytes;
+  }
+
   /** Estimates the disk size of the saved entries after `index`, in bytes. */
   bytesAfter(index: Index): number {
     return this.#map.bytesAfter(index);

@@ -19,6 +19,11 @@ export class DriverMeter {
   turns = 0;
   logWrites = 0;
   logEntries = 0;
+  appliedEntries = 0;
+  /** Elections in which this node was a candidate. */
+  elections = 0;
+  /** Snapshots that have replaced the state. */
+  snapshots = 0;
   /** AppendEntries messages, to all followers together. */
   appends = 0;
   /** Messages that could not be sent, because the connection was missing or full. */
@@ -98,7 +103,8 @@ export class DriverMeter {
   }
 
   /** Called only in a turn that has applied entries. */
-  applyEnded(): void {
+  applyEnded(entryCount: number): void {
+    this.appliedEntries += entryCount;
     this.apply.add(this.#clock.monotonicMs() - this.#applyBeganMs);
   }
 

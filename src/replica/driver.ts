@@ -29,12 +29,6 @@ export interface DriverOwner {
   applied(id: EntryId, result: Result): void;
   /** Called when the reads registered by `readIndex(context)` may be answered: their read index is confirmed and applied. */
   readable(context: number): void;
-  /**
-   * Called when committed entries could not be applied for `forMs` ms, because the store's background worker has made no
-   * progress. `storeRecovered` is called when the stall is over.
-   */
-  storeStalled(forMs: number): void;
-  storeRecovered(): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
   /** Called after a committed configuration entry (a change of the members) was applied. */
@@ -97,8 +91,6 @@ const savingSliceBytesMax = 16 * 1024;
  * scaled down to 0 as `LevelDB.pressure` rises to 1.
  */
 const pressedTickBytesMax = 512 * 1024;
-/** A warning is logged when the store has hung for this many milliseconds. */
-const hangReportMs = 1_000;
 /**
  * The store is considered idle if at most `fewEntriesMax` entries were applied in `writeRateTicks` ticks. An idle store
  * merges more files to free disk space.
@@ -166,8 +158,6 @@ export class Driver {
    */
   #hasWaited = false;
   #workerSlices = 0;
-  /** The number of consecutive ticks in which the store blocked applying and its background worker made no progress. */
-  #heldUpTicks = 0;
   /** The current interval for measuring the write rate: the ticks since it began, and the applied index when it began. */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
@@ -193,6 +183,10 @@ export class Driver {
   /** Whether this node leads and has applied every entry that earlier leaders may have committed. */
   get isReady(): boolean {
     return this.#raft.isLeader && this.#readyTerm === this.#raft.term;
+  }
+
+  get isInstalling(): boolean {
+    return this.#isInstalling;
   }
 
   /** Passes a received message to Raft. Returns an error text if the message violates the protocol. */
@@ -336,7 +330,7 @@ export class Driver {
       const appliedIndex = this.#appliedIndex;
       this.meter.applyBegins();
       if (!this.#applyCommitted()) this.schedule();
-      if (this.#appliedIndex !== appliedIndex) this.meter.applyEnded();
+      if (this.#appliedIndex !== appliedIndex) this.meter.applyEnded(this.#appliedIndex - appliedIndex);
       this.#answerReads();
       this.#owner.turnEnds();
     });
@@ -386,13 +380,7 @@ export class Driver {
     this.#workerSlices = store.workerSlices;
     this.#hasWaited = false;
     this.#raft.reportStore(isHeldUp);
-    const wasReported = this.#heldUpTicks * tickMs >= hangReportMs;
-    this.#heldUpTicks = isHeldUp ? this.#heldUpTicks + 1 : 0;
-    const heldUpMs = this.#heldUpTicks * tickMs;
-    this.meter.storeHeldUpMs = heldUpMs;
-    if (wasReported !== heldUpMs >= hangReportMs)
-      if (wasReported) this.#owner.storeRecovered();
-      else this.#owner.storeStalled(heldUpMs);
+    this.meter.storeHeldUpMs = isHeldUp ? this.meter.storeHeldUpMs + tickMs : 0;
   }
 
   #noticeWaiting(): void {

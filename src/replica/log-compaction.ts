@@ -16,6 +16,8 @@ export interface LogCompactionOptions {
    * the log, because that member needs them next.
    */
   readonly heldIndex: () => Index;
+  /** While this returns true, no entries are kept for lagging followers. */
+  readonly isShortOfSpace?: () => boolean;
 }
 
 /** Ticks between two checks for log files that can be deleted. When there are several, one is deleted per tick. */
@@ -41,7 +43,7 @@ export class LogCompaction {
     const upTo = Math.min(store.applied.index, heldIndex());
     const isMore = persister.compact({
       upTo,
-      tailEntries: limits.logTailEntries,
+      tailEntries: this.#options.isShortOfSpace?.() ? 0 : limits.logTailEntries,
       tailBytes: limits.logTailBytes,
     });
     this.#ticks = isMore ? lookEveryTicks : 0;

@@ -8,6 +8,7 @@ import { LevelDB } from "../leveldb/level-db.ts";
 import { parseFindableAddress } from "../lib/address.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
+import { isVoter } from "../raft/quorum.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { EntryId, Index, Message, NodeId } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
@@ -39,6 +40,7 @@ import { MemberAddresses } from "./members/member-addresses.ts";
 import { ownProfile, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
+import { Quota } from "./quota.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
@@ -132,6 +134,7 @@ export class Replica {
   readonly level: ClusterLevel;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
+  readonly quota: Quota;
   readonly peers: Peers;
   readonly addresses: MemberAddresses;
   readonly #options: ReplicaOptions;
@@ -169,8 +172,12 @@ export class Replica {
     this.time = this.#makeTime();
     this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
     this.level = this.#makeLevel();
+    this.quota = new Quota({
+      ...{ clock: env.clock, limits: config.limits, log: options.log },
+      ...{ store: this.store, persister: this.log, driver: this.driver },
+    });
     this.history = new HistoryCompaction({
-      ...{ clock: env.clock, history: config.history },
+      ...{ clock: env.clock, history: config.history, quota: this.quota },
       ...{ machine: this.machine, raft: this.raft, driver: this.driver, time: this.time },
       log: (line) => options.log("error", line),
     });
@@ -314,7 +321,13 @@ export class Replica {
       configuration: storedMembers(this.machine, config.dataDir),
       decodeConfiguration: (data) => decodeLogMembers(data, config.dataDir),
       applied: this.store.applied.index,
-      trace: (line) => log("info", line),
+      trace: (line, role, term) => {
+        const { raft, driver, identity } = this;
+        if (role === "candidate") driver.meter.elections++;
+        // A voter gives up the leadership within its own term only after a fault: it has lost its quorum, or has stalled.
+        const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
+        log(isFault ? "warn" : "info", line);
+      },
     });
   }
 
@@ -375,13 +388,6 @@ export class Replica {
         services.applied(id, result);
       },
       readable: (context) => services.readable(context),
-      storeStalled: (forMs) =>
-        this.#options.log(
-          "warn",
-          `The store has done nothing for ${forMs} ms, and committed entries wait for it: check the disk of ` +
-            `"${this.#options.config.dataDir}". This node does not lead until the store works again`,
-        ),
-      storeRecovered: () => this.#options.log("warn", "The store works again"),
       configured: () => this.peers.update(this.members.others),
       configurationApplied: () => this.#configurationApplied(),
       reached: (index) => this.#corruptionCheck.applied(index, this.machine.hash),
@@ -440,6 +446,7 @@ export class Replica {
       persister: this.log,
       store: this.store,
       limits: this.#options.config.limits,
+      isShortOfSpace: () => this.quota.isTight,
       heldIndex: () => this.#options.services.heldIndex,
     });
   }
@@ -540,6 +547,7 @@ export class Replica {
 
   /** Called when a snapshot has replaced the store's contents. Resumes the driver with the snapshot's list of members. */
   #snapshotInstalled(): void {
+    this.driver.meter.snapshots++;
     this.members.forgetSource();
     this.driver.installed(this.members.stored);
     this.#configurationApplied();

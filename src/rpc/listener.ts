@@ -170,6 +170,12 @@ export class Listener<Context = unknown> {
     return this.#connections.size;
   }
 
+  /** The numbers of accepted clients and peers, and the bytes of memory that their connections hold. */
+  get usage(): Record<HelloRole | "heldBytes", number> {
+    const { client, peer } = this.#accepted;
+    return { client: client.size, peer: peer.size, heldBytes: this.#held.bytes + this.#heldForMembers.bytes };
+  }
+
   /**
    * Gracefully closes each connection with the given `role` for which `mustClose` returns true. Queued output is still
    * sent, but further input is discarded.
@@ -233,6 +239,7 @@ export class Listener<Context = unknown> {
 
   #logLimit(limit: "all" | "clients", line: string): void {
     if (!this.#loggedLimits.has(limit)) this.#owner.log(`${line}; more lines like this are left out`);
+    else this.#lines.leaveOut(line, limit);
     this.#loggedLimits.add(limit);
   }
 
@@ -281,7 +288,8 @@ export class Listener<Context = unknown> {
       // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
       // reason.
       if (refusal.code === "busy" && hello.role === "client") this.#logLimit("clients", line);
-      else this.#lines.tell(line, refusal.text);
+      // While a cluster forms, a faster member dials too early. That is normal, and that member logs it.
+      else if (refusal.code !== "state") this.#lines.tell(line, refusal.text);
       connection.close(refusal.text, "refused");
       return;
     }
@@ -315,6 +323,7 @@ export class Listener<Context = unknown> {
   #sweepLater(): void {
     this.#sweep = this.#env.clock.after(frameProgressMs, () => {
       this.#sweepLater();
+      this.#lines.check();
       for (const [connection, helloTimer] of [...this.#connections])
         if (helloTimer === undefined) connection.checkProgress(frameProgressBytesMin);
     });

@@ -1,3 +1,4 @@
+import packageJson from "../../package.json" with { type: "json" };
 import type { ListedServer, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import { appendTo } from "../env/appended-file.ts";
@@ -35,6 +36,8 @@ import {
   type FormRequest,
 } from "./formation-messages.ts";
 import { Joining } from "./joining.ts";
+import { describeLimits } from "./monitor/machine-limits.ts";
+import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
 import { PeerAdmission } from "./peer-admission.ts";
 import { describePorts, ServerPorts } from "./server-ports.ts";
@@ -77,6 +80,7 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
   readonly stopped: Promise<KvraftError | undefined>;
+  readonly monitor: Monitor;
 
   readonly #config: ServerConfig;
   readonly #level: number;
@@ -158,8 +162,16 @@ export class KVServer {
       throw error;
     }
     this.#watchFolder();
+    const { version } = packageJson;
+    this.monitor = new Monitor({
+      ...{ env, config, version, ports: this.#ports },
+      node: () => this.#node,
+      isStopping: () => this.#isStopping,
+      certificates: () => [],
+    });
     const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-    log("info", `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`);
+    const node = `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`;
+    log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
   }
 
   /** The entry of this server in the list of servers. */
@@ -335,6 +347,7 @@ export class KVServer {
     const { purpose, address, clientAddress = address, level = 1 } = hello;
     connection.link.traffic = isPeer ? this.#node?.replica.peers.traffic : this.#node?.clientTraffic;
     connection.context = { purpose, peer, bootId, address, clientAddress, level, isDirty: false };
+    if (!isPeer) connection.context.series = this.#node?.requestMeter.byProtocol.native;
     if (peer !== undefined && hello.start !== undefined) {
       this.#acceptedPeers.add(peer, bootId, hello.purpose, connection);
       this.#node?.replica.cameBack(peer, hello.start, hello.address);

@@ -1,3 +1,4 @@
+import { defaultSlowRequestMs } from "../config/config.ts";
 import type { Timer } from "../env/clock.ts";
 import type { Address } from "../lib/address.ts";
 import type { NodeId } from "../raft/types.ts";
@@ -20,8 +21,12 @@ import { Forwarder } from "../service/forwarder.ts";
 import { KvService } from "../service/kv-service.ts";
 import { MemberRequests } from "../service/member-requests.ts";
 import { Replies } from "../service/replies.ts";
+import { RequestMeter } from "../service/request-meter.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
+import { ClusterWatch } from "./monitor/cluster-watch.ts";
+import { slowRequestLine } from "./monitor/slow-request.ts";
+import { StallWatch, stallParts } from "./monitor/stall-watch.ts";
 import { NodeUsers } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { countersOf, statusOf } from "./status-report.ts";
@@ -50,6 +55,9 @@ export class Node {
   readonly replica: Replica;
   readonly service: KvService;
   readonly users: NodeUsers;
+  readonly requestMeter: RequestMeter;
+  readonly stalls: StallWatch;
+  readonly cluster: ClusterWatch;
   /** The bytes on all connections with clients. */
   readonly clientTraffic = new Traffic();
   readonly #options: NodeOptions;
@@ -70,18 +78,23 @@ export class Node {
     const { env, config, identity, level } = options;
     const { clock } = env;
     const leaderAddress = () => replica.leaderAddress;
+    this.requestMeter = this.#makeRequestMeter();
+    this.stalls = new StallWatch({ clock, meter: driver.meter, dataDir: config.dataDir, log: options.log });
+    this.cluster = new ClusterWatch(clock, replica, (line) => options.log("warn", line));
 
     const leader = () => (raft.leader === identity.nodeId ? undefined : raft.leader);
     const forwarder = new Forwarder({ leader, request: (to, call) => replica.peers.request(to, call) });
     this.service = new KvService({
       ...{ clock, machine, driver, time, freshness, forwarder, level: replica.level },
       expiry: replica.expiry,
+      quota: replica.quota,
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
       audit: options.audit,
     });
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
+      meter: this.requestMeter,
       term: () => raft.term,
       revision: () => machine.revision,
       leaseMs: () => time.leaseMs,
@@ -153,6 +166,20 @@ export class Node {
     this.replica.abandon();
   }
 
+  #makeRequestMeter(): RequestMeter {
+    const { env, config, log } = this.#options;
+    const { driver } = this.replica;
+    return new RequestMeter({
+      clock: env.clock,
+      schedule: () => driver.schedule(),
+      measured: (group, nowMs) => {
+        const { slowRequestMs = defaultSlowRequestMs } = config;
+        if (slowRequestMs > 0 && nowMs - group.arrivedMs >= slowRequestMs)
+          log("warn", slowRequestLine(group, nowMs, driver.meter));
+      },
+    });
+  }
+
   #halt(): void {
     this.#expiry?.cancel();
     this.#snapshotRequests.stop();
@@ -179,6 +206,7 @@ export class Node {
         this.#watchRequests.turnEnds();
         this.#memberRequests.turn();
         this.#dirty.flush();
+        this.requestMeter.turnEnded();
       },
       lostLeadership: () => this.#lostLeadership(),
       membersChanged: (removed) => {
@@ -199,6 +227,9 @@ export class Node {
 
   /** Runs the periodic work of each part of the node, such as timing out requests, and repeats every `expireEveryMs`. */
   #expire(): void {
+    this.stalls.check();
+    this.cluster.check();
+    this.replica.quota.check();
     this.replica.time.check();
     this.replica.level.check();
     this.replica.history.check();
@@ -214,9 +245,13 @@ export class Node {
   #status(): Record<string, unknown> {
     const { replica } = this;
     const { config, level } = this.#options;
+    this.stalls.check();
+    const stalls = stallParts.map((part) => this.stalls.problemOf(part));
+    const problems = [...stalls, replica.quota.problem].filter((text) => text !== "");
     return {
       ...statusOf(ownProfile(config, level), replica),
       watches: this.service.watches.count,
+      ...(problems.length > 0 && { problems }),
       counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.#memberRequests.followers() } : {}),
     };

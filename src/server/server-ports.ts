@@ -57,6 +57,18 @@ export class ServerPorts {
     for (const listener of this.#listeners) listener.closeWhere(role, mustClose, text);
   }
 
+  /** `Listener.usage` of all ports together, and the most clients that they accept. */
+  get usage(): Record<HelloRole | "heldBytes" | "clientsMax", number> {
+    const sum = (field: HelloRole | "heldBytes") =>
+      this.#listeners.reduce((total, { usage }) => total + usage[field], 0);
+    return {
+      client: sum("client"),
+      peer: sum("peer"),
+      heldBytes: sum("heldBytes"),
+      clientsMax: this.#clientsMax,
+    };
+  }
+
   async close(): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
   }

@@ -213,6 +213,7 @@ class ClientRequest implements Caller, ReplyTo {
   readonly requestId: number;
   readonly remainingMs: number;
   readonly login: Login | undefined;
+  readonly arrivedMs: number;
   /**
    * The request's transaction, kept only if the client is too old to decode lease and expiry fields. It is needed to parse
    * the result and strip those fields.
@@ -233,6 +234,7 @@ class ClientRequest implements Caller, ReplyTo {
     this.method = number;
     this.requestId = requestId;
     this.remainingMs = head.remainingMs;
+    this.arrivedMs = replies.meter.arrival();
     this.options = head.options;
     this.login = senderOf(connection, head);
   }

@@ -1,6 +1,7 @@
 import type { Login } from "../kv/users/login.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
+import type { SeriesByMethod } from "./request-meter.ts";
 
 /** The state that a server keeps for each incoming connection, mostly taken from the handshake. */
 export interface ConnectionInfo {
@@ -23,6 +24,8 @@ export interface ConnectionInfo {
   readonly level: number;
   /** The name in the client's certificate, if the server has verified one. */
   readonly certificateName?: string | undefined;
+  /** Where the requests of a client are counted. Undefined for a peer, which has counted the requests that it forwards. */
+  series?: SeriesByMethod | undefined;
   /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */
   isDirty: boolean;
   /** The user who has last logged in on this connection. */

@@ -15,6 +15,7 @@ import type { Expiry } from "../replica/expiry.ts";
 import type { Freshness } from "../replica/freshness.ts";
 import type { RevisionsInUse } from "../replica/history/revisions-in-use.ts";
 import type { ClusterLevel } from "../replica/level-raiser.ts";
+import type { Quota } from "../replica/quota.ts";
 import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Gate } from "./access/gate.ts";
@@ -22,6 +23,7 @@ import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
 import type { Caller, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarder } from "./forwarder.ts";
+import { needsSpace } from "./needs-space.ts";
 import { ReadyReads } from "./ready-reads.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
@@ -39,6 +41,7 @@ export interface KvServiceOptions {
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarder;
   readonly audit?: AuditLog | undefined;
+  readonly quota: Pick<Quota, "isExceeded" | "problem">;
   /** The limits may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
@@ -349,13 +352,14 @@ export class KvService {
   }
 
   /**
-   * Returns why the command must be refused: it is too large, or needs a higher feature level than the cluster has. Returns
-   * undefined if it may be proposed.
+   * Returns why the command must be refused: it is too large, or needs more space or a higher feature level than the
+   * cluster has. Returns undefined if it may be proposed.
    */
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
-    const { machine, level, limits } = this.#options;
+    const { machine, level, limits, quota } = this.#options;
     const wanted = levelOf(command);
     if (wanted > machine.level) return level.refusalOf(wanted);
+    if (quota.isExceeded && needsSpace(command)) return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, limits);
   }
 
@@ -419,9 +423,14 @@ export class KvService {
   }
 
   get #isFull(): boolean {
-    const { limits, forwarder } = this.#options;
+    return this.inFlightCount >= this.#options.limits.requestsInFlight;
+  }
+
+  /** The number of requests that wait for their answer. */
+  get inFlightCount(): number {
+    const { forwarder } = this.#options;
     const reads = this.#waitingReads + this.#ready.count;
-    return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count >= limits.requestsInFlight;
+    return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count;
   }
 }
 

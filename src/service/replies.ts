@@ -6,15 +6,19 @@ import { frameKind } from "../rpc/frame.ts";
 import { type AnswerHead, encodeAnswerHead, encodeRefusal } from "../rpc/reply.ts";
 import type { RefusalFacts } from "./caller.ts";
 import type { ConnectionInfo } from "./connection-info.ts";
+import type { RequestMeter } from "./request-meter.ts";
 
 /** The request that a reply belongs to. */
 export interface ReplyTo {
   readonly connection: Connection<ConnectionInfo>;
   readonly method: number;
   readonly requestId: number;
+  /** From `RequestMeter.arrival`. Only reads and writes are timed. */
+  readonly arrivedMs?: number;
 }
 
 export interface RepliesOptions {
+  readonly meter: RequestMeter;
   readonly term: () => number;
   /** Returns the revision of the database: a number that each change raises by 1. */
   readonly revision: () => number;
@@ -28,12 +32,17 @@ export interface RepliesOptions {
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
+/** Clients and members that support this feature level know the status ErrQuota. */
+const quotaLevel = 4;
+
 /** Encodes the replies to requests. A reply to a closed connection is dropped. */
 export class Replies {
+  readonly meter: RequestMeter;
   readonly #options: RepliesOptions;
 
   constructor(options: RepliesOptions) {
     this.#options = options;
+    this.meter = options.meter;
   }
 
   /** Sends a reply that another node has encoded, without a change. */
@@ -92,10 +101,15 @@ export class Replies {
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);
     if (body === undefined) return;
-    encodeRefusal(body, statusNumber(status), {
+    const { series, level = 1 } = replyTo.connection.context ?? {};
+    const leader = this.#options.leaderAddress();
+    if (series !== undefined) this.meter.refused(series[replyTo.method], status, leader !== "");
+    // An older client would take an unknown status for a damaged reply. ErrTooLarge is final, too.
+    const known = status === "ErrQuota" && level < quotaLevel ? "ErrTooLarge" : status;
+    encodeRefusal(body, statusNumber(known), {
       retryable: isRetryable(status),
       wasProposed: status === "CommitTimeout",
-      leader: this.#options.leaderAddress(),
+      leader,
       text,
       ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#options.leaseMs() } : {}),
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
@@ -126,7 +140,9 @@ export class Replies {
     connection.cancel();
   }
 
-  end({ connection }: ReplyTo): void {
+  end({ connection, method, arrivedMs }: ReplyTo): void {
+    const series = connection.context?.series?.[method];
+    if (series !== undefined && arrivedMs !== undefined) this.meter.answered(series, arrivedMs, connection);
     connection.end();
     this.#options.markDirty(connection);
   }

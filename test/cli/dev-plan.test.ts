@@ -7,7 +7,6 @@ import {
   planDevCluster,
 } from "../../src/cli/dev/dev-plan.ts";
 import { isListening, isPortFree } from "../../src/cli/dev/port-reservation.ts";
-import { logTo } from "../../src/cli/server/log.ts";
 import { parseServerConfig } from "../../src/config/server-config.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { World } from "./world.ts";
@@ -97,19 +96,4 @@ test("a port is free when no program listens on it", async () => {
   expect([isPortFree(port), await isListening(port)]).toEqual([false, true]);
   listener.stop(true);
   expect([isPortFree(port), await isListening(port)]).toEqual([true, false]);
-});
-
-test("a log line has a time and a level, a line feed cannot forge a second one, and lower levels are left out", () => {
-  const lines: string[] = [];
-  const output = { isTerminal: false, write: (data: string | Uint8Array) => void lines.push(String(data)) };
-  const log = logTo(output, { logLevel: "info" }, () => Date.UTC(2026, 0, 2, 3, 4, 5, 678));
-  log("info", "listens on 127.0.0.1:5001");
-  log("warn", "two\nlines");
-  log("debug", "nothing");
-  log("error", "x");
-  expect(lines).toEqual([
-    "2026-01-02T03:04:05.678Z info  listens on 127.0.0.1:5001\n",
-    "2026-01-02T03:04:05.678Z warn  two\n  lines\n",
-    "2026-01-02T03:04:05.678Z error x\n",
-  ]);
 });

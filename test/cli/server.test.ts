@@ -58,7 +58,7 @@ test("a server whose folder was removed ends with status 1 at its stop, and prin
   rmSync(join(folder, "d"), { recursive: true });
   child.kill("SIGTERM");
   const { status, log } = await ended();
-  expect(log).toMatch(/^kvraft: Cannot go on with .*: it was removed/m);
+  expect(log).toMatch(/^\S+Z error Cannot go on with .*: it was removed/m);
   expect(status).toBe(1);
 }, 20_000);
 

@@ -40,7 +40,8 @@ test("a flag overrides a variable, and a variable overrides the file", () => {
 });
 
 test("every setting of a server can be a variable, and then no file is needed", () => {
-  const limits = Object.entries(defaultLimits).map(([key, value]) => [
+  const someLimits = { ...defaultLimits, quotaBytes: 1024 ** 3 };
+  const limits = Object.entries(someLimits).map(([key, value]) => [
     variableOf(`limits.${key}`),
     `${value + 1}`,
   ]);
@@ -73,7 +74,7 @@ test("every setting of a server can be a variable, and then no file is needed", 
       listen: { host: "::", port: 1 },
       peerListen: { host: "0.0.0.0", port: 2 },
       dataDir: "#1",
-      limits: plusOne(defaultLimits) as unknown as typeof defaultLimits,
+      limits: plusOne(someLimits) as unknown as typeof defaultLimits,
       timings: plusOne(defaultTimings) as unknown as typeof defaultTimings,
       history: { revisions: 0, ageMs: 7_200_000, bytes: 1024 ** 2, leastMs: 60_000 },
       logLevel: "warn",

@@ -41,7 +41,7 @@ for (const [what, command] of Object.entries(commands))
     const servers = what === "a value" || what === "a backup to write" ? ["-e", cluster.endpoints] : [];
     const { code, stdout, stderr } = await kvraft([...servers, ...command(path)], { timeoutMs: 5_000 });
     expect([code, stdout]).toEqual([2, ""]);
-    expect(stderr).toStartWith("kvraft: ");
+    expect(stderr).toMatch(/^(kvraft:|\S+Z error) /);
     expect(stderr).not.toContain("bug");
   });
 

@@ -55,7 +55,8 @@ describe("a server that cannot start says why, with status 2", () => {
     expect(said).toContain(`Cannot listen on 127.0.0.1:${port}: the port is in use by another process`);
     // The failed start has left nothing in the folder.
     const again = await refused(singleServer(dataDir, port));
-    expect(again).toBe(said);
+    expect(again).toMatch(/^\S+Z error [^\n]+\n$/);
+    expect(again.replace(/^\S+/, "")).toBe(said.replace(/^\S+/, ""));
   });
 
   test("its data folder is locked", async () => {
@@ -228,8 +229,10 @@ describe("problems of a configuration come together, with file, line and what is
       ].map((args) => kvraft(args, { cwd: folder })),
     );
     for (const outcome of outcomes) expect(outcome).toMatchObject({ stdout: "", code: 2 });
-    expect(outcomes[0]!.stderr).toBe(outcomes[1]!.stderr);
-    return outcomes[0]!.stderr;
+    expect(outcomes[0]!.stderr.replaceAll(/^\S+Z error /gm, "")).toBe(
+      outcomes[1]!.stderr.replace(/^kvraft: (\d+ problems\n)?/, ""),
+    );
+    return outcomes[1]!.stderr;
   };
 
   test("several problems", async () => {

@@ -106,8 +106,6 @@ export class Bench {
         applied: (id: EntryId, result: Result) => this.events.push(`applied ${id.index} ${result.status}`),
         readable: (context) => this.events.push(`readable ${context}`),
         lostLeadership: () => this.events.push("lost"),
-        storeStalled: (forMs) => this.events.push(`store hangs ${forMs}`),
-        storeRecovered: () => this.events.push("store gets on"),
         configured: () => {},
         configurationApplied: () => {},
         reached: () => {},

@@ -113,20 +113,21 @@ test("a leader transfers the leadership when its store hangs while entries wait,
       // The peer does not take over. So the leader steps down after two of the longest election timeouts.
       expect(asked[0]).toBeWithin(1190, 1260);
       expect(bench.raft.isLeader).toBe(false);
-      expect(events.slice(-2)).toEqual(["store hangs 1000", "lost"]);
+      expect(events.at(-1)).toBe("lost");
+      expect(bench.driver.meter.storeHeldUpMs).toBeGreaterThan(1200);
       // No other node has told it about the store. It asks for no votes while its own store hangs.
       expect(bench.raft.getState()).toMatchObject({ role: "follower", term });
     } else {
       expect(asked).toEqual([]);
       expect(bench.raft.isLeader && bench.raft.term === term).toBe(true);
-      expect(events.some((event) => event.startsWith("store"))).toBe(false);
+      expect(bench.driver.meter.storeHeldUpMs).toBeLessThan(100);
     }
     bench.isWorkerHanging = false;
     bench.releaseWorker();
     bench.run(1000);
     const told = [...events, ...bench.take()];
     expect(told.filter((event) => event === "applied 13 OK").length).toBe(1);
-    expect(told.includes("store gets on")).toBe(isWorkerHanging);
+    expect(bench.driver.meter.storeHeldUpMs).toBe(0);
   }
 });
 

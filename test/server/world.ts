@@ -136,6 +136,8 @@ export class Machine {
   /** The error with which the last process ended by itself. Undefined while it runs. */
   failure: KvraftError | undefined;
   lines: string[] = [];
+  /** The part of `lines` with the level warn or error. */
+  warnings: string[] = [];
   #kill = () => {};
 
   constructor(world: World, place: number) {
@@ -190,7 +192,11 @@ export class Machine {
     };
     this.lines = [];
     this.failure = undefined;
-    const log = (_: string, line: string) => void this.lines.push(line);
+    this.warnings = [];
+    const log = (level: string, line: string) => {
+      this.lines.push(line);
+      if (level === "warn" || level === "error") this.warnings.push(line);
+    };
     const options = { env, log, level: this.level, ...(join && { join }) };
     const server = KVServer.start({ ...this.config, ...config }, options);
     this.server = server;

@@ -18,6 +18,7 @@ import type { ConnectionInfo } from "../../src/service/connection-info.ts";
 import { Forwarder } from "../../src/service/forwarder.ts";
 import { KvService } from "../../src/service/kv-service.ts";
 import { Replies } from "../../src/service/replies.ts";
+import { RequestMeter } from "../../src/service/request-meter.ts";
 import { MapStore } from "../kv/map-store.ts";
 import { ManualClock, MemoryNet } from "../rpc/memory-net.ts";
 
@@ -50,6 +51,7 @@ class Scene {
   readonly net = new MemoryNet(this.clock, new Prng(1), 1 << 16);
   readonly driver = new PlayedDriver();
   readonly replies = new Replies({
+    meter: new RequestMeter({ clock: this.clock, schedule() {}, measured() {} }),
     term: () => 7,
     revision: () => 0,
     wallMs: () => undefined,
@@ -59,6 +61,7 @@ class Scene {
   });
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
   readonly service = new KvService({
+    quota: { isExceeded: false, problem: "" },
     clock: this.clock,
     machine: new StateMachine(new MapStore(), 0),
     driver: this.driver,

@@ -1,21 +1,80 @@
-import type { LogLevel } from "../../config/config.ts";
+import { defaultLogLevel, type LogFormat, type LogLevel } from "../../config/config.ts";
+import type { Clock, Timer } from "../../env/clock.ts";
 import type { Output } from "../context.ts";
 
 const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
 
+/** In each window of this many ms, the log writes at most `linesPerKindMax` lines of one kind. */
+const windowMs = 10_000;
+/** Enough for one line about each member of the largest cluster. */
+const linesPerKindMax = 20;
+/** Further kinds of a window share one limit for each level. Text from outside could otherwise make kinds without end. */
+const kindsMax = 200;
+
+interface Kind {
+  readonly level: LogLevel;
+  count: number;
+  lastLine: string;
+}
+
 /**
- * Returns a function that writes log lines like `2026-01-02T03:04:05.678Z info  text`. It drops lines that are less
- * urgent than `settings.logLevel`, which may change at any time.
+ * The log of a server. Each entry is one line, in one of two formats:
+ *
+ *     2026-01-02T03:04:05.678Z warn  slow get from 10.0.0.7:4711 ... (and 812 more)
+ *     {"time":"2026-01-02T03:04:05.678Z","level":"warn","message":"slow get from 10.0.0.7:4711 ...","more":812}
+ *
+ * Lines that differ only in numbers, ids and quoted text are of one kind. Of the lines beyond a kind's limit, the log writes
+ * the last one at the end of the window, with the number of the others.
  */
-export function logTo(
-  output: Pick<Output, "write">,
-  settings: { readonly logLevel: LogLevel },
-  wallMs: () => number = Date.now,
-): (level: LogLevel, line: string) => void {
-  return (level, line) => {
-    if (rankByLevel[level] > rankByLevel[settings.logLevel]) return;
-    // Indent continuation lines, so that text received from another server cannot forge a log entry with a line feed.
-    const text = line.replaceAll("\n", "\n  ");
-    output.write(`${new Date(wallMs()).toISOString()} ${level.padEnd(5)} ${text}\n`);
+export class ServerLog {
+  /** Less urgent lines are dropped. Both settings may change at any time. */
+  logLevel: LogLevel = defaultLogLevel;
+  logFormat: LogFormat = "text";
+  readonly #output: Pick<Output, "write">;
+  readonly #clock: Clock;
+  readonly #kinds = new Map<string, Kind>();
+  #windowEnd: Timer | undefined;
+  #isClosed = false;
+
+  constructor(output: Pick<Output, "write">, clock: Clock) {
+    this.#output = output;
+    this.#clock = clock;
+  }
+
+  readonly log = (level: LogLevel, line: string): void => {
+    if (rankByLevel[level] > rankByLevel[this.logLevel]) return;
+    if (this.#isClosed) return this.#write(level, line, 0);
+    this.#windowEnd ??= this.#clock.after(windowMs, () => this.#endWindow());
+    let name = `${level} ${line.slice(0, 200).replaceAll(/"[^"]*"?|[\da-f.:]*\d[\da-f.:]*/g, "#")}`;
+    if (!this.#kinds.has(name) && this.#kinds.size >= kindsMax) name = level;
+    const kind = this.#kinds.get(name) ?? { level, count: 0, lastLine: line };
+    this.#kinds.set(name, kind);
+    kind.lastLine = line;
+    if (++kind.count <= linesPerKindMax) this.#write(level, line, 0);
   };
+
+  /** Writes what the limits have held back. Later lines are written at once, so that no timer keeps the process alive. */
+  close(): void {
+    this.#isClosed = true;
+    this.#endWindow();
+  }
+
+  #endWindow(): void {
+    this.#windowEnd?.cancel();
+    this.#windowEnd = undefined;
+    for (const { level, count, lastLine } of this.#kinds.values())
+      if (count > linesPerKindMax) this.#write(level, lastLine, count - linesPerKindMax - 1);
+    this.#kinds.clear();
+  }
+
+  #write(level: LogLevel, message: string, more: number): void {
+    const time = new Date(this.#clock.wallMs()).toISOString();
+    if (this.logFormat === "json") {
+      this.#output.write(`${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);
+      return;
+    }
+    // Text from outside must not forge an entry with a line feed, or steer the terminal.
+    const text = message.replaceAll("\n", " | ").replaceAll(/\p{Cc}/gu, "?");
+    this.#output.write(`${time} ${level.padEnd(5)} ${text}${more > 0 ? ` (and ${more} more)` : ""}\n`);
+  }
 }

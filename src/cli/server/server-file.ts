@@ -36,17 +36,18 @@ export function checkSource(context: Context, call: Call, { path }: ServerSource
 }
 
 /**
- * Reads the configuration of a server, and writes its warnings to stderr. Throws a KvraftError: NOT_FOUND when the file
+ * Reads the configuration of a server, and passes its warnings to `warn`. Throws a KvraftError: NOT_FOUND when the file
  * does not exist, CONFIG when the configuration has problems.
  */
 export async function readServerConfig(
   context: Context,
   { path, flags }: ServerSource,
+  warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
 ): Promise<ServerConfig> {
   const text = path === undefined ? undefined : await textOf(context, path);
   const given = new GivenSettings({ ...context.environment }, flags);
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
-  for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+  for (const warning of warnings) warn(warning);
   return config;
 }
 

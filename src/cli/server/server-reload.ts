@@ -53,7 +53,7 @@ export class ServerReload {
 
   async #reload(): Promise<void> {
     try {
-      const file = await readServerConfig(this.#context, this.#source);
+      const file = await readServerConfig(this.#context, this.#source, (text) => this.#log("warn", text));
       const { config, changed, restart } = reloadConfig(this.#config, file);
       this.#config = config;
       this.#logSettings.logLevel = config.logLevel;

@@ -1,11 +1,13 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
+import { GivenSettings } from "../../config/given-settings.ts";
+import { BunClock } from "../../env/bun-clock.ts";
 import { type Address, formatAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
-import { describeError, exitStatus } from "../exit-status.ts";
-import { logTo } from "./log.ts";
+import { exitStatus, exitStatusOf } from "../exit-status.ts";
+import { ServerLog } from "./log.ts";
 import { checkSource, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
 
@@ -28,6 +30,8 @@ export const serverCommand: Command = {
       summary: "become a learner of the cluster that this server belongs to; the data folder must be empty",
     },
     { name: "me", value: "N", summary: "this server's place in the list of servers, from 0" },
+    { name: "log-level", value: "LEVEL", summary: "error, warn, info (the default) or debug" },
+    { name: "log-format", value: "text|json", summary: "json writes one object on each line" },
     { name: "check-config", summary: "say whether the configuration can be used, and end" },
     {
       name: "exit-with-stdin",
@@ -59,11 +63,9 @@ export const serverCommand: Command = {
     const source = sourceOf(call);
     checkSource(context, call, source, serverCommand);
     const join = joinOf(call);
-    const config = await readServerConfig(context, source);
-    if (join !== undefined && isSelf(join, config))
-      throw usageError(`--join is ${formatAddress(join)}, which is this server's own address`, serverCommand);
     if (!call.flags.has("check-config"))
-      return runServer(context, source, config, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
+      return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
+    checkJoin(join, await readServerConfig(context, source));
     context.stdout.write("OK\n");
     return exitStatus.done;
   },
@@ -71,8 +73,17 @@ export const serverCommand: Command = {
 
 function sourceOf(call: Call): ServerSource {
   const [path] = call.positionals;
-  const me = call.flags.get("me");
-  return { path, flags: new Map(typeof me === "string" ? [["me", me]] : []) };
+  const flags = new Map<string, string>();
+  if (call.settings.format === "json") flags.set("logFormat", "json");
+  for (const [setting, flag] of Object.entries({
+    me: "me",
+    logLevel: "log-level",
+    logFormat: "log-format",
+  })) {
+    const text = call.flags.get(flag);
+    if (typeof text === "string") flags.set(setting, text);
+  }
+  return { path, flags };
 }
 
 function joinOf(call: Call): Address | undefined {
@@ -83,14 +94,40 @@ function joinOf(call: Call): Address | undefined {
   throw usageError(`--join is ${JSON.stringify(text)}, must be the host:port of a member`, serverCommand);
 }
 
-function isSelf(join: Address, { servers, me }: ServerConfig): boolean {
-  return placeOf(servers[me]!) === placeOf(join);
+function checkJoin(join: Address | undefined, { servers, me }: ServerConfig): void {
+  if (join !== undefined && placeOf(servers[me]!) === placeOf(join))
+    throw usageError(`--join is ${formatAddress(join)}, which is this server's own address`, serverCommand);
 }
 
 interface RunOptions {
   /** The address of any member of an existing cluster, through which this server joins. Undefined without --join. */
   readonly join: Address | undefined;
   readonly endsWithStdin: boolean;
+}
+
+/** Reads the configuration and runs the server. An error that prevents the start becomes a line of the log, too. */
+async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
+  const serverLog = new ServerLog(context.stderr, new BunClock());
+  // An error in the file must already appear in the format that a flag or a variable asks for.
+  const given = new GivenSettings({ ...context.environment }, source.flags);
+  if (given.find("logFormat")?.text === "json") serverLog.logFormat = "json";
+  try {
+    const warnings: string[] = [];
+    const config = await readServerConfig(context, source, (text) => warnings.push(text));
+    serverLog.logLevel = config.logLevel;
+    serverLog.logFormat = config.logFormat ?? "text";
+    for (const text of warnings) serverLog.log("warn", text);
+    checkJoin(options.join, config);
+    return await runServer(context, source, config, serverLog, options);
+  } catch (error) {
+    if (!(error instanceof KvraftError)) throw error;
+    // A configuration can have several problems. Each one gets its own line.
+    for (const line of error.code === "CONFIG" ? error.message.split("\n") : [error.message])
+      serverLog.log("error", line);
+    return exitStatusOf(error);
+  } finally {
+    serverLog.close();
+  }
 }
 
 /**
@@ -101,11 +138,11 @@ async function runServer(
   context: Context,
   source: ServerSource,
   config: ServerConfig,
+  serverLog: ServerLog,
   { join, endsWithStdin }: RunOptions,
 ): Promise<number> {
-  const logSettings = { logLevel: config.logLevel };
-  const log = logTo(context.stderr, logSettings);
-  const reload = new ServerReload(context, source, config, logSettings, log);
+  const { log } = serverLog;
+  const reload = new ServerReload(context, source, config, serverLog, log);
   const stopRequest = new StopRequest(log, context.stderr.isTerminal ? undefined : reload);
   stopRequest.listen(endsWithStdin);
   try {
@@ -119,7 +156,6 @@ async function runServer(
     stopRequest.serve(server);
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
-    context.stderr.write(`${describeError(fault)}\n`);
     // These two faults are setup errors that may be detected only after the start, so they also exit with status 2.
     // IDENTITY: the data folder does not match the cluster. LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
@@ -198,7 +234,9 @@ class StopRequest {
   #run(): void {
     this.#server?.stop().catch((cause: unknown) => {
       const code = cause instanceof KvraftError ? cause.code : "IO_ERROR";
-      this.#failed.resolve(new KvraftError(code, `Cannot stop in order: ${messageOf(cause)}`, { cause }));
+      const error = new KvraftError(code, `Cannot stop in order: ${messageOf(cause)}`, { cause });
+      this.#log("error", error.message);
+      this.#failed.resolve(error);
     });
   }
 }

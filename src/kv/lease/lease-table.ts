@@ -52,6 +52,8 @@ class HeldLease implements Lease {
  * that the caller passes. The caller is responsible for checking limits, and for deleting the keys of a lease that ends.
  */
 export class LeaseTable {
+  /** Totals of this process for the metrics, and no part of the state. A grant also counts as `extended`. */
+  readonly counts = { granted: 0, extended: 0, ended: 0 };
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
@@ -126,6 +128,7 @@ export class LeaseTable {
   /** Creates a lease that expires at `nowMs + ttlMs` on the lease clock. If `id` exists, resets its TTL and deadline. */
   grant(id: string, ttlMs: number, nowMs: number, revision: number): void {
     const lease = this.#byId.get(id) ?? this.#add(id, { ttlMs, deadlineMs: nowMs + ttlMs });
+    this.counts.granted++;
     lease.ttlMs = ttlMs;
     this.renew(id, nowMs, revision);
   }
@@ -134,6 +137,7 @@ export class LeaseTable {
   renew(id: string, nowMs: number, revision: number): number {
     const lease = this.#byId.get(id);
     if (lease === undefined) return 0;
+    this.counts.extended++;
     lease.deadlineMs = nowMs + lease.ttlMs;
     this.#deadlines.moved(lease);
     this.#store.put(leaseRowKey(id), encodeLeaseTimes(lease), revision);
@@ -145,6 +149,7 @@ export class LeaseTable {
     const lease = this.#byId.get(id);
     if (lease === undefined) return;
     assert(lease.keyCount === 0, "no key outlives its lease");
+    this.counts.ended++;
     this.#byId.delete(id);
     this.#deadlines.remove(lease);
     this.#store.delete(leaseRowKey(id), revision);

@@ -223,6 +223,7 @@ export class MemberBoots {
    * disk. A leader also replicates the latest start of each member.
    */
   tick(): void {
+    this.#warnings.check();
     this.#admission.tick();
     // A leader writes the members' latest boots to the replicated state in each new term, and after admitting a process.
     const { raft } = this.#options;

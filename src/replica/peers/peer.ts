@@ -157,6 +157,11 @@ export class Peer {
     return this.#isVerified.control;
   }
 
+  /** Like `isMet`, but false while the connection is silent, as it is when the network drops all packets. */
+  get isReachable(): boolean {
+    return this.isMet && this.#ends.control.isReady;
+  }
+
   /** Called when the peer has dialled this node, which proves that its process runs. */
   cameBack(): void {
     this.#exitDetector.cameBack();

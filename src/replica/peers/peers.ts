@@ -35,7 +35,7 @@ export class Peers {
     this.update(options.peers);
   }
 
-  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isMet" | "roundTrips">> {
+  get all(): ReadonlyMap<NodeId, Pick<Peer, "address" | "isReachable" | "roundTrips">> {
     return this.#peers;
   }
 

@@ -92,6 +92,16 @@ export class Watches implements HistoryListener {
     return this.#count;
   }
 
+  /** The number of watches that wait for events which are no longer in memory. */
+  get behindCount(): number {
+    return this.#behind.size + this.#catchingUp.size;
+  }
+
+  /** The number of connections that have opened watches. */
+  get sourceCount(): number {
+    return this.#sources.size;
+  }
+
   /** About how many bytes of memory the recent events take. */
   get recentBytes(): number {
     return this.#recent.bytes;

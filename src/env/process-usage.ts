@@ -1,0 +1,47 @@
+import { readdirSync, statfsSync, statSync } from "node:fs";
+import { availableParallelism, totalmem } from "node:os";
+
+/** What this process uses of its machine, and what it may use. A field is undefined when the system does not tell it. */
+export interface ProcessUsage {
+  /** Processor time of all threads, in user and in system mode. */
+  readonly processorMs: number;
+  readonly processors: number;
+  /** When the process began, in ms since 1970. */
+  readonly startedMs: number;
+  readonly residentBytes: number | undefined;
+  /** The JavaScript heap of the main thread. */
+  readonly heapBytes: number | undefined;
+  /** The memory of the machine, or the limit of the container if that is lower. */
+  readonly memoryBytesMax: number;
+  readonly descriptors: number | undefined;
+}
+
+/** Never throws, not even when the process has no file descriptor left. */
+export function processUsage(): ProcessUsage {
+  const { user, system } = process.cpuUsage();
+  const memory = unlessItFails(() => process.memoryUsage());
+  return {
+    processorMs: (user + system) / 1000,
+    processors: availableParallelism(),
+    startedMs: Math.floor(performance.timeOrigin),
+    residentBytes: memory?.rss,
+    heapBytes: memory?.heapUsed,
+    memoryBytesMax: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+    // Since Linux 6.2 the size of this folder is the number of its entries. That saves listing thousands of sockets.
+    descriptors: unlessItFails(() => statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length),
+  };
+}
+
+/** Returns the free bytes of the file system that holds `folder`. The call may block while that file system hangs. */
+export function freeDiskBytes(folder: string): number | undefined {
+  const system = unlessItFails(() => statfsSync(folder));
+  return system && system.bavail * system.bsize;
+}
+
+function unlessItFails<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

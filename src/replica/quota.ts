@@ -1,0 +1,90 @@
+import type { Limits } from "../config/config.ts";
+import { formatSize } from "../config/units.ts";
+import type { Clock } from "../env/clock.ts";
+import type { LevelDB } from "../leveldb/level-db.ts";
+import { fileBytesOf } from "../leveldb/properties.ts";
+import type { Persister } from "../raftlog/persister.ts";
+import type { Driver } from "./driver.ts";
+
+export interface QuotaOptions {
+  readonly clock: Clock;
+  /** The quota may change while the server runs. */
+  readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes">;
+  readonly store: LevelDB;
+  readonly persister: Pick<Persister, "bytes">;
+  readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
+  readonly log: (level: "warn" | "info", line: string) => void;
+}
+
+/** From this part of the quota on, the node keeps its log short, so that old log entries rarely cause a refusal. */
+const tightPart = 0.75;
+/** Milliseconds between two attempts to free space. Each one may write a small run. */
+const freeEveryMs = 1_000;
+
+/**
+ * Compares the size of log and store with `limits.quotaBytes`, and frees space when it gets short. The result is no part of
+ * the replicated state: the leader refuses writes before it proposes them, and every member applies all that is committed.
+ */
+export class Quota {
+  /** While this is true, a leader refuses writes that need space, and keeps as little history as it may. */
+  isExceeded = false;
+  /** While this is true, the log keeps no entries for followers that are behind. */
+  isTight = false;
+  /** Says that the quota is exceeded, and what helps. Empty while the folder is within its quota. */
+  problem = "";
+  readonly #options: QuotaOptions;
+  #freedAtMs = Number.NEGATIVE_INFINITY;
+  /** The history floor for which the last merge was planned. */
+  #mergedFloor = 0;
+  /** The planned merge waits until the store has flushed this entry, because only a durable floor frees space. */
+  #mergeIndex: number | undefined;
+
+  constructor(options: QuotaOptions) {
+    this.#options = options;
+  }
+
+  get usedBytes(): number {
+    return this.#options.persister.bytes + fileBytesOf(this.#options.store.state);
+  }
+
+  /** 0 means no quota. */
+  get bytesMax(): number {
+    return this.#options.limits.quotaBytes;
+  }
+
+  /** Called several times a second. */
+  check(): void {
+    const { bytesMax, isExceeded: wasExceeded } = this;
+    const usedBytes = bytesMax === 0 ? 0 : this.usedBytes;
+    this.isTight = usedBytes > tightPart * bytesMax;
+    this.isExceeded = usedBytes > bytesMax;
+    this.problem = this.isExceeded
+      ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
+        `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers`
+      : "";
+    const { log } = this.#options;
+    if (this.isExceeded && !wasExceeded)
+      log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
+    if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
+    if (this.isTight) this.#freeSpace();
+  }
+
+  #freeSpace(): void {
+    const { clock, store, persister, driver, limits } = this.#options;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
+    this.#freedAtMs = nowMs;
+    // The log can drop a segment only after the store has flushed its entries.
+    if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
+    if (!this.isExceeded || store.isCompacting) return;
+    // The store's own merges follow an estimate, which can miss a few large values. A merge of all runs misses nothing.
+    if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
+      this.#mergedFloor = store.historyFloor;
+      this.#mergeIndex = driver.applied.index;
+      driver.sealUpTo(this.#mergeIndex);
+    } else if (this.#mergeIndex !== undefined && store.applied.index >= this.#mergeIndex) {
+      this.#mergeIndex = undefined;
+      store.beginCompactRange();
+    }
+  }
+}

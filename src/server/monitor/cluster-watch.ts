@@ -1,0 +1,51 @@
+import type { Clock } from "../../env/clock.ts";
+import type { Replica } from "../../replica/replica.ts";
+
+/** The absence of a leader or a member becomes a warning after this many ms. An election or a restart takes less. */
+const absentMsMax = 5_000;
+
+/** Counts the changes of the leader, and warns once when the leader or a member stays away. */
+export class ClusterWatch {
+  /** The number of terms in which this node has known a leader. */
+  leaderChanges = 0;
+  readonly #clock: Clock;
+  readonly #replica: Replica;
+  readonly #warn: (line: string) => void;
+  #ledTerm = 0;
+  /** Since when the replica's leader, or a peer, is absent. Infinity after the warning. */
+  readonly #absentSinceMs = new WeakMap<object, number>();
+
+  constructor(clock: Clock, replica: Replica, warn: (line: string) => void) {
+    this.#clock = clock;
+    this.#replica = replica;
+    this.#warn = warn;
+  }
+
+  /** Called several times a second. */
+  check(): void {
+    const { raft, peers } = this.#replica;
+    if (raft.leader !== undefined && raft.term !== this.#ledTerm) {
+      this.#ledTerm = raft.term;
+      this.leaderChanges++;
+    }
+    if (this.#isWarningDue(this.#replica, raft.leader === undefined))
+      this.#warn(
+        `This node has known no leader for ${absentMsMax} ms: check that it reaches a majority of the voters`,
+      );
+    for (const peer of peers.all.values())
+      if (this.#isWarningDue(peer, !peer.isReachable))
+        this.#warn(`The member at ${peer.address} has been out of reach for ${absentMsMax} ms`);
+  }
+
+  #isWarningDue(subject: object, isAbsent: boolean): boolean {
+    if (!isAbsent) {
+      this.#absentSinceMs.delete(subject);
+      return false;
+    }
+    const nowMs = this.#clock.monotonicMs();
+    const sinceMs = this.#absentSinceMs.get(subject) ?? nowMs;
+    const isDue = nowMs - sinceMs >= absentMsMax;
+    this.#absentSinceMs.set(subject, isDue ? Number.POSITIVE_INFINITY : sinceMs);
+    return isDue;
+  }
+}

@@ -1,0 +1,23 @@
+import type { ServerConfig } from "../../config/config.ts";
+import { formatSize } from "../../config/units.ts";
+import type { Env } from "../../env/env.ts";
+
+/** Describes the limits within which a server runs, for its first log line. Leaves out the unknown ones. */
+export function describeLimits(env: Env, { dataDir, limits }: ServerConfig): string {
+  const usage = env.usage?.();
+  const parts = {
+    processors: usage?.processors,
+    memory: gibibytes(usage?.memoryBytesMax),
+    "file descriptors": env.descriptorsMax,
+    "data folder": JSON.stringify(dataDir),
+    "free disk": gibibytes(env.freeDiskBytes?.(dataDir)),
+    quota: limits.quotaBytes === 0 ? "none" : formatSize(limits.quotaBytes),
+  };
+  return Object.entries(parts)
+    .flatMap(([name, value]) => (value === undefined ? [] : `${name} ${value}`))
+    .join(", ");
+}
+
+function gibibytes(bytes: number | undefined): string | undefined {
+  return bytes === undefined ? undefined : `${(bytes / 2 ** 30).toFixed(2)}GiB`;
+}

@@ -1,0 +1,138 @@
+import type { ServerConfig } from "../../config/config.ts";
+import type { Env } from "../../env/env.ts";
+import type { ProcessUsage } from "../../env/process-usage.ts";
+import { bucketBoundsMs } from "../../lib/histogram.ts";
+import type { Node } from "../node.ts";
+import type { ServerPorts } from "../server-ports.ts";
+import { by, Exposition } from "./exposition.ts";
+import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
+import { writeNodeMetrics } from "./node-metrics.ts";
+
+export interface MonitorOptions {
+  readonly env: Env;
+  readonly config: ServerConfig;
+  readonly version: string;
+  readonly ports: Pick<ServerPorts, "usage">;
+  /** Returns undefined while the server belongs to no cluster. */
+  readonly node: () => Node | undefined;
+  readonly isStopping: () => boolean;
+  /** Returns the certificates in use, each with the end of its validity in ms since 1970. */
+  readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
+}
+
+/** The requests that a server has answered since its start. */
+export interface RequestSummary {
+  readonly reads: number;
+  readonly writes: number;
+  readonly refusals: number;
+  /** `counts[n]` counts the requests above bound n - 1, up to bound n. The last count has no upper bound. */
+  readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
+}
+
+/** Tells an operator's tools how a server is. No method waits for the disk or for another member. */
+export class Monitor {
+  readonly #options: MonitorOptions;
+  readonly #httpResponses: Record<number, number> = { 200: 0 };
+
+  constructor(options: MonitorOptions) {
+    this.#options = options;
+  }
+
+  /** Returns all metrics. `accept`, the request's header Accept, chooses between Prometheus' text and OpenMetrics. */
+  scrape(accept?: string): { readonly contentType: string; readonly body: string } {
+    const out = new Exposition(accept);
+    const node = this.#checkedNode();
+    const usage = this.#options.env.usage?.();
+    this.#writeServer(out, node);
+    if (node !== undefined) writeNodeMetrics(out, node);
+    this.#writeMemory(out, node, usage);
+    this.#writeProcess(out, usage);
+    return { contentType: out.contentType, body: out.body };
+  }
+
+  /** Runs the checks of /livez or of /readyz. The names are the same in every state of the server. */
+  checks(kind: "live" | "ready"): readonly HealthCheck[] {
+    const { isStopping, config } = this.#options;
+    const node = this.#checkedNode();
+    return kind === "live" ? liveChecks(node) : readyChecks(node, isStopping(), config.timings);
+  }
+
+  summary(): RequestSummary {
+    const requests = this.#options.node()?.requestMeter;
+    const sums = {
+      reads: 0,
+      writes: 0,
+      refusals: requests?.refusals.reduce((sum, count) => sum + count) ?? 0,
+    };
+    const counts = new Array<number>(bucketBoundsMs.length + 1).fill(0);
+    for (const { isWrite, durations } of requests?.series ?? []) {
+      sums[isWrite ? "writes" : "reads"] += durations.count;
+      for (const [bucket, count] of durations.counts.entries()) counts[bucket]! += count;
+    }
+    return { ...sums, latency: { boundsMs: bucketBoundsMs, counts } };
+  }
+
+  /** Counts a response of the HTTP port. */
+  httpAnswered(status: number): void {
+    this.#httpResponses[status] = (this.#httpResponses[status] ?? 0) + 1;
+  }
+
+  /** After a stall of the event loop, a probe may come before the node's own timer. It must see that stall. */
+  #checkedNode(): Node | undefined {
+    const node = this.#options.node();
+    if (!this.#options.isStopping()) node?.stalls.check();
+    return node;
+  }
+
+  #writeServer(out: Exposition, node: Node | undefined): void {
+    const { env, version, ports, certificates } = this.#options;
+    const replica = node?.replica;
+    const ids = { node: replica?.identity.nodeId ?? "", cluster_id: replica?.identity.clusterId ?? "" };
+    out.gauge("server_info", "The version and the ids of this server.", [[{ version, ...ids }, 1]]);
+    const hasLeader = replica?.raft.leader !== undefined;
+    out.gauge("has_leader", "1 if this node knows a leader.", Number(hasLeader));
+    out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
+    const isReady = this.checks("ready").every(({ isOk }) => isOk);
+    out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
+    // The cluster's wall time is unknown before its first clock command, and stands still without a leader.
+    const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
+    const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
+    out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);
+    const { client, peer, clientsMax } = ports.usage;
+    out.gauge("connections", "Accepted connections of the native protocol.", by("side", { client, peer }));
+    out.gauge("client_connections_max", "The most clients that this server accepts.", clientsMax);
+    out.counter("http_responses_total", "Responses of the HTTP port.", by("code", this.#httpResponses));
+    const ends: Record<string, number> = {};
+    for (const { use, notAfterMs } of certificates())
+      ends[use] = Math.min(ends[use] ?? Number.POSITIVE_INFINITY, notAfterMs / 1000);
+    out.gauge("certificate_expiry_timestamp_seconds", "When the certificate expires.", by("use", ends));
+  }
+
+  #writeMemory(out: Exposition, node: Node | undefined, usage: ProcessUsage | undefined): void {
+    const store = node?.replica.store.state;
+    const parts = {
+      memtables: store && store.memtableBytes + store.sealedBytes,
+      block_cache: store?.cacheBytes,
+      run_indexes: store?.runs.residentBytes,
+      log_cache: node?.replica.log.cachedBytes,
+      watch_events: node?.service.watches.recentBytes,
+      leased_keys: node?.replica.machine.leases.attachedBytes,
+      connections: this.#options.ports.usage.heldBytes,
+    };
+    out.gauge("memory_bytes", "Memory that each part of the server accounts for.", by("part", parts));
+    out.gauge("process_heap_bytes", "The JavaScript heap of the main thread.", usage?.heapBytes);
+    out.gauge("process_resident_memory_bytes", "Resident memory, of all threads.", usage?.residentBytes);
+    out.gauge("process_max_memory_bytes", "The memory of the machine or container.", usage?.memoryBytesMax);
+  }
+
+  #writeProcess(out: Exposition, usage: ProcessUsage | undefined): void {
+    out.counter(
+      "process_cpu_seconds_total",
+      "Processor time of all threads.",
+      usage && usage.processorMs / 1000,
+    );
+    out.gauge("process_start_time_seconds", "When the process began.", usage && usage.startedMs / 1000);
+    out.gauge("process_open_fds", "Open file descriptors.", usage?.descriptors);
+    out.gauge("process_max_fds", "The limit of open file descriptors.", this.#options.env.descriptorsMax);
+  }
+}

@@ -1,0 +1,47 @@
+import type { DriverMeter } from "../../replica/driver-meter.ts";
+import type { RequestGroup } from "../../service/request-meter.ts";
+
+/** The name of a stage, and when the stage ended (monotonic clock, in ms). */
+type Stage = readonly [name: string, endMs: number];
+
+/**
+ * Returns the log line for slow requests that were answered at `nowMs`. The line has no key, because keys may be secret.
+ *
+ *     slow put from 10.0.0.7:4711 (native): 812 ms = queue 2 + log sync 803 + quorum 6 + apply and reply 1; requests: 3
+ */
+export function slowRequestLine(group: Readonly<RequestGroup>, nowMs: number, driver: DriverMeter): string {
+  const { series, arrivedMs, count, remote } = group;
+  let passedMs = 0;
+  const stages = stagesOf(group, nowMs, driver).map(([name, endMs]) => {
+    // Stages can overlap: the followers may be faster than the leader's own disk. No time is counted twice.
+    const ms = Math.max(0, Math.round(Math.min(endMs, nowMs) - arrivedMs) - passedMs);
+    passedMs += ms;
+    return `${name} ${ms}`;
+  });
+  const request = `${series.kind} from ${remote} (${series.protocol})`;
+  return `slow ${request}: ${passedMs} ms = ${stages.join(" + ")}; requests: ${count}`;
+}
+
+function stagesOf(
+  { series, arrivedMs }: Readonly<RequestGroup>,
+  nowMs: number,
+  driver: DriverMeter,
+): Stage[] {
+  if (!series.isWrite)
+    return [
+      ["quorum and queue", driver.applyBeganMs],
+      ["read and reply", nowMs],
+    ];
+  const write = driver.writeAfter(arrivedMs);
+  if (write === undefined)
+    return [
+      ["waiting for the leader or the log", driver.applyBeganMs],
+      ["reply", nowMs],
+    ];
+  return [
+    ["queue", write.beganMs],
+    ["log sync", write.syncedMs],
+    ["quorum", write.committedMs],
+    ["apply and reply", nowMs],
+  ];
+}

@@ -1,0 +1,81 @@
+import type { Clock } from "../../env/clock.ts";
+import type { DriverMeter } from "../../replica/driver-meter.ts";
+
+export const stallParts = ["loop", "log", "store"] as const;
+export type StallPart = (typeof stallParts)[number];
+
+/** A part that makes no progress for this many ms is reported. Shorter delays appear only in the histograms. */
+const stallMsMin = 1_000;
+/** An event loop can report its stall only afterwards. The report stays for this many ms, so that a probe can see it. */
+const loopStallShownMs = 3_000;
+
+export interface StallWatchOptions {
+  readonly clock: Clock;
+  readonly meter: Pick<DriverMeter, "writeBeganMs" | "storeHeldUpMs">;
+  readonly dataDir: string;
+  readonly log: (level: "warn" | "info", line: string) => void;
+}
+
+/**
+ * Reports stalls of the event loop, the Raft log and the store. It does not act on them: the Raft core gives up the
+ * leadership by its own rules (raft/stalls.ts and `Raft.overslept`).
+ */
+export class StallWatch {
+  /** The length of each part's present stall in ms, as of the last `check`. 0 for a part that works. */
+  readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
+  readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
+  /** The length of all stalls together. */
+  readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
+  readonly #options: StallWatchOptions;
+  #checkedMs: number;
+  /** When the last stall of the event loop ended. */
+  #resumedMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: StallWatchOptions) {
+    this.#options = options;
+    this.#checkedMs = options.clock.monotonicMs();
+  }
+
+  /** Call this many times a second, and before reading the results. A long pause between calls is a stall of the loop. */
+  check(): void {
+    const { clock, meter } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const pauseMs = nowMs - this.#checkedMs;
+    this.#checkedMs = nowMs;
+    if (pauseMs >= stallMsMin) {
+      this.#resumedMs = nowMs;
+      this.stalledMs.loop = 0;
+      this.#update("loop", pauseMs);
+    } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
+    // A stalled loop cannot notice the end of a write, so that time does not count against the disk.
+    const sinceMs =
+      this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
+    this.#update("log", nowMs - sinceMs);
+    this.#update("store", meter.storeHeldUpMs);
+  }
+
+  /** Describes the present stall of a part. Returns an empty text if the part works. */
+  problemOf(part: StallPart): string {
+    const ms = this.stalledMs[part];
+    if (ms === 0) return "";
+    if (part === "loop") return `The event loop stood still for ${ms} ms`;
+    if (part === "log") return `A write of the log has not finished for ${ms} ms`;
+    return `The store has done nothing for ${ms} ms, and committed entries wait for it`;
+  }
+
+  #update(part: StallPart, measuredMs: number): void {
+    const { log, dataDir } = this.#options;
+    const beforeMs = this.stalledMs[part];
+    const ms = measuredMs >= stallMsMin ? Math.round(measuredMs) : 0;
+    this.stalledMs[part] = ms;
+    this.sumsMs[part] += Math.max(0, ms - beforeMs);
+    if (beforeMs > 0 && ms === 0) log("info", `The ${part} works again after ${beforeMs} ms`);
+    if (beforeMs > 0 || ms === 0) return;
+    this.counts[part]++;
+    const advice =
+      part === "loop"
+        ? "check whether the machine is overloaded, swaps or was suspended"
+        : `check the disk of "${dataDir}". This node does not lead until the ${part} works again`;
+    log("warn", `${this.problemOf(part)}: ${advice}`);
+  }
+}

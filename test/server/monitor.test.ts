@@ -1,0 +1,151 @@
+import { expect, spyOn, test } from "bun:test";
+import { failing, isReady, metric } from "./scrape.ts";
+import { World } from "./world.ts";
+
+// Goal: metrics, checks, log and status tell what really happens. Method: real servers in virtual time.
+
+async function cluster(count = 3) {
+  const world = new World(count);
+  world.start();
+  await world.until(() => world.machines.every(isReady), "all are ready");
+  const leader = world.leader!;
+  const client = world.client();
+  await world.wait(client.get("first"));
+  const problems = async () => (await world.wait(client.status())).flatMap((node) => node.problems ?? []);
+  return { world, leader, client, problems, followers: world.machines.filter((each) => each !== leader) };
+}
+
+test("a healthy first start logs no warning, in whatever order the servers start", async () => {
+  for (let seed = 1; seed <= 4; seed++) {
+    const world = new World(3, seed);
+    for (let at = 0; at < 3; at++) {
+      world.machines[(at + seed) % 3]!.start();
+      await world.run(37 * (seed - 1));
+    }
+    await world.until(() => world.machines.every(isReady), "all are ready");
+    await world.leader!.stop();
+    expect(world.machines.flatMap(({ warnings }) => warnings)).toEqual([]);
+  }
+});
+
+test("a server that waits for the others is live and not ready", () => {
+  const machine = new World(3).machines[0]!;
+  machine.start();
+  expect(failing(machine, "live")).toEqual({});
+  expect(failing(machine)["member"]).toBe("This server is no member of a cluster yet");
+  expect(metric(machine, "has_leader")).toBe(0);
+});
+
+test("the metrics count each request once, by its kind, and name no key", async () => {
+  const { world, leader, client } = await cluster();
+  const counts = () =>
+    ["put", "get", "delete", "transaction"].map((kind) =>
+      metric(leader, `request_duration_seconds_count{protocol="native",kind="${kind}"}`),
+    );
+  const applied = metric(leader, "proposals_applied_total");
+  await world.wait(Promise.all(Array.from({ length: 50 }, (_, at) => client.put(`secret${at}`, "v"))));
+  await world.wait(Promise.all([client.get("secret1"), client.delete("secret2"), client.increment("n")]));
+  expect(counts()).toEqual([50, 2, 1, 1]);
+  expect(metric(leader, "proposals_applied_total") - applied).toBeWithin(52, 56);
+  for (const name of ["is_leader", "ready", "leader_changes_total", "elections_total", "sessions"])
+    expect([name, metric(leader, name)]).toEqual([name, 1]);
+  expect(leader.server!.monitor.summary()).toMatchObject({ reads: 2, writes: 52, refusals: 0 });
+  const { body } = leader.server!.monitor.scrape();
+  expect(body).not.toContain("secret");
+  for (const name of ["commit", "apply", "log_sync"])
+    expect(metric(leader, `${name}_duration_seconds_count`)).toBeGreaterThan(2);
+});
+
+test("a wrong clock shows on its own node", async () => {
+  const { world, leader, followers } = await cluster();
+  followers[0]!.clock!.skewMs = 7000;
+  await world.run(200);
+  expect(metric(followers[0]!, "clock_offset_seconds")).toBeCloseTo(7, 1);
+  expect(metric(leader, "clock_offset_seconds")).toBeCloseTo(0, 1);
+});
+
+test("a leader that loses its quorum warns, and is not ready within three seconds", async () => {
+  const { world, leader, client, followers } = await cluster();
+  for (const follower of followers) follower.mute(true);
+  client.put("k", "v").catch(() => {});
+  await world.until(() => "leader" in failing(leader), "the leader is not ready", 3000);
+  expect(leader.warnings[0]).toMatch(/leader→follower .*heard from no quorum/);
+  await world.until(() => followers.every((each) => "leader" in failing(each)), "none is ready", 2000);
+  expect(metric(leader, "proposals_failed_total")).toBeGreaterThan(0);
+  expect(metric(leader, "proposals_pending")).toBeGreaterThan(0);
+  for (const follower of followers) {
+    follower.mute(false);
+    follower.crash();
+  }
+  await world.run(5500);
+  expect(leader.warnings.filter((line) => /no leader for|out of reach/.test(line))).toHaveLength(3);
+  expect(failing(leader)["caught-up"]).toMatch(/\d+ ms out of date/);
+  expect(failing(leader, "live")).toEqual({});
+});
+
+test("a stalled log shows in metrics, checks, log and status, and ends the leadership", async () => {
+  const { world, leader, client, problems } = await cluster();
+  leader.isDiskHung = true;
+  const put = client.put("k", "v");
+  await world.run(2500);
+  const text = /A write of the log has not finished for [12]\d\d\d ms/;
+  expect(metric(leader, 'stall_seconds{part="log"}')).toBeCloseTo(2.5, 1);
+  expect(failing(leader)["log"]).toMatch(text);
+  expect(leader.warnings.filter((line) => text.test(line))).toHaveLength(1);
+  expect(await problems()).toEqual([expect.stringMatching(text)]);
+  expect(metric(leader, "is_leader")).toBe(0);
+  await world.wait(put);
+  expect(failing(leader, "live")).toEqual({});
+  leader.isDiskHung = false;
+  await world.until(() => isReady(leader), "it is ready again");
+  expect(metric(leader, 'stalls_total{part="log"}')).toBe(1);
+  expect(await problems()).toEqual([]);
+});
+
+test("a node is not live after its log has stalled for a minute", async () => {
+  const { world, leader, client } = await cluster(1);
+  leader.isDiskHung = true;
+  client.put("k", "v").catch(() => {});
+  await world.run(50);
+  world.clock.run(60_000);
+  expect(failing(leader, "live")["log"]).toMatch(/for 600\d\d ms/);
+});
+
+test("a stalled loop shows in metrics, checks, log and status, ends the leadership, and does not blame the disk", async () => {
+  const { world, leader, client, problems } = await cluster();
+  leader.isDiskHung = true;
+  client.put("k", "v").catch(() => {});
+  await world.run(20);
+  leader.isDiskHung = false;
+  spyOn(leader.clock!, "monotonicMs").mockImplementation(() => world.clock.monotonicMs() + 2000);
+  const text = /The event loop stood still for 20\d\d ms/;
+  expect(failing(leader)["loop"]).toMatch(text);
+  await world.run(20);
+  expect(metric(leader, "is_leader")).toBe(0);
+  expect(metric(leader, 'stall_seconds{part="loop"}')).toBeWithin(2, 2.1);
+  expect(metric(leader, "event_loop_delay_seconds_sum")).toBeWithin(2, 2.1);
+  expect(metric(leader, 'stalls_total{part="log"}')).toBe(0);
+  expect(leader.warnings[0]).toMatch(text);
+  expect(await problems()).toEqual([expect.stringMatching(text)]);
+  await world.until(() => isReady(leader), "it is ready again");
+});
+
+test.each(["log sync", "quorum"])(
+  "a slow request is logged with the stage that was slow: %s",
+  async (stage) => {
+    const { world, leader, client, followers } = await cluster();
+    await world.run(100);
+    const slow = stage === "quorum" ? followers : [leader];
+    for (const machine of slow) machine.isDiskHung = true;
+    const put = client.put("secret", "v");
+    await world.run(550);
+    for (const machine of slow) machine.isDiskHung = false;
+    await world.wait(put);
+    expect(leader.warnings).toEqual([
+      expect.stringMatching(new RegExp(`^slow put from .*: 5\\d\\d ms = queue .* ${stage} 5\\d\\d `)),
+    ]);
+    const bucket = (le: string) =>
+      metric(leader, `request_duration_seconds_bucket{protocol="native",kind="put",le="${le}"}`);
+    expect([bucket("0.5"), bucket("1.0")]).toEqual([0, 1]);
+  },
+);

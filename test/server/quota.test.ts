@@ -1,0 +1,87 @@
+import { expect, test } from "bun:test";
+import { defaultHistory } from "../../src/config/config.ts";
+import { parseServerConfig } from "../../src/config/server-config.ts";
+import { isReady, metric } from "./scrape.ts";
+import { World } from "./world.ts";
+
+const limits = { quotaBytes: 256 * 1024, segmentBytes: 32 * 1024 };
+const history = { ...defaultHistory, leastMs: 600 };
+const refusal = { outcome: "refused", code: "ErrQuota" };
+
+/** Returns a cluster whose store alone is over the quota, with the keys k0 to k29. */
+async function fullCluster(count: number) {
+  const world = new World(count, 1, { ...limits, quotaBytes: 0 });
+  for (const machine of world.machines) machine.start({ history });
+  const client = world.client();
+  for (let at = 0; at < 30; at++)
+    await world.wait(
+      client.put(
+        `k${at}`,
+        Uint8Array.from({ length: 10_000 }, () => world.prng.u32()),
+      ),
+    );
+  const setQuota = (quotaBytes: number) => {
+    for (const { server, config } of world.machines)
+      server!.reload({ history, limits: { ...config.limits, quotaBytes } });
+  };
+  setQuota(limits.quotaBytes);
+  await world.run(3000);
+  const errorOf = (call: Promise<unknown>) =>
+    world.wait(
+      call.then(
+        () => undefined,
+        (error: unknown) => error,
+      ),
+    );
+  return { world, client, setQuota, errorOf };
+}
+
+test("beyond the quota writes are refused, reads and deletes pass, and all members clear by themselves", async () => {
+  const { world, client, errorOf } = await fullCluster(3);
+  const leader = world.leader!;
+  const text = /holds 0\.\dMiB, and its quota is 256KiB; delete keys/;
+  expect(await errorOf(client.put("new", "v"))).toMatchObject({
+    ...refusal,
+    message: expect.stringMatching(text),
+  });
+  expect(await errorOf(client.increment("n"))).toMatchObject(refusal);
+  expect(await world.wait(client.get("new"))).toBeUndefined();
+  expect(metric(leader, 'requests_refused_total{status="ErrQuota"}')).toBe(2);
+  expect(leader.warnings).toEqual([expect.stringMatching(text)]);
+  expect((await world.wait(client.status()))[0]!.problems).toEqual([expect.stringMatching(text)]);
+  expect(isReady(leader)).toBe(true);
+
+  // A delete also passes behind a refused write of the same session.
+  const [refused] = await world.wait(Promise.allSettled([client.put("new", "v"), client.delete("k0")]));
+  expect(refused).toMatchObject({ reason: refusal });
+  expect(await world.wait(client.get("k0"))).toBeUndefined();
+  await world.wait(client.deleteRange({ prefix: "k1" }));
+  await world.run(4000);
+  expect(world.machines.map((machine) => metric(machine, "quota_exceeded"))).toEqual([0, 0, 0]);
+  await world.wait(client.put("new", "v"));
+  expect(await world.wait(client.get("k29"))).toBeDefined();
+});
+
+test("a full node does not merge again and again, still refuses after a restart, and takes a higher quota at once", async () => {
+  const { world, client, setQuota, errorOf } = await fullCluster(1);
+  const machine = world.leader!;
+  await world.run(2000);
+  const work = () => [metric(machine, "store_merges_total"), metric(machine, "store_flushes_total")];
+  const before = work();
+  await world.run(3000);
+  expect(work()).toEqual(before);
+  machine.crash();
+  machine.start({ history, limits: { ...machine.config.limits, ...limits } });
+  await world.run(100);
+  expect(await errorOf(client.put("new", "v"))).toMatchObject(refusal);
+  setQuota(4 * limits.quotaBytes);
+  await world.run(60);
+  await world.wait(client.put("new", "v"));
+});
+
+test("a quota that the log alone could fill is no valid setting", () => {
+  const text = "me: 0\nservers: [{ip: 127.0.0.1, port: 1}]\nlimits: {quotaBytes: 1MiB}";
+  expect(() => parseServerConfig(text, "f.yml")).toThrow(
+    /limits.quotaBytes: found 1MiB; wanted at least 32MiB/,
+  );
+});
