@@ -61,6 +61,13 @@ servers:
 #   uncommittedBytes: 64MiB   # commands no majority has stored yet; a further one is refused as busy
 #   quotaBytes: 0             # beyond this size of the data folder, writes that need space are refused; 0 for no quota
 
+# The HTTP port for health checks, metrics, the JSON API and the console (docs/http.md). By default there is none. Its keys:
+# - listen: 127.0.0.1:8001
+# - allowWrites: false   whether anybody may write while users are off, even if other machines can reach the port
+# - hosts: []            further host names that URLs of the API may have while users and TLS are off
+# - connections: 1024    the most connections; half of them may be event streams
+# http: {}
+
 # How much of the past can be read, as "kvraft get --revision" and "kvraft history" do. What keeps the least applies. The
 # leader's setting counts. The last minute is always kept, and for some minutes what clients are reading: 0 keeps only that.
 # history:

@@ -9,9 +9,10 @@ import { Upkeep } from "./leveldb/upkeep/upkeep.ts";
 const lastOutputMs = 1_000;
 
 // The store starts a worker thread for background work on its files. The thread also begins with this file, and must
-// not run the command line.
+// not run the command line. The only other thread writes a backup for a download.
 if (isWorker()) serveWorker((env, send) => new Upkeep(env, send));
-else runProgram();
+else if (Bun.isMainThread) runProgram();
+else void import("./cli/server/backup-thread.ts").then(({ serveBackupThread }) => serveBackupThread());
 
 /** Exits the process after stdout and stderr have been flushed. */
 function endWhenWritten(): void {

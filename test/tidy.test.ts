@@ -22,7 +22,8 @@ const layers: Record<string, readonly string[]> = {
   client: ["lib", "env", "rpc", "kv", "config"],
   "cluster-level": ["lib", "env", "client"],
   backup: ["lib", "env", "raft", "raftlog", "leveldb", "kv", "config", "replica"],
-  cli: ["lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
+  http: ["lib", "env", "rpc", "kv", "config", "client"],
+  cli: ["http", "lib", "env", "rpc", "kv", "config", "replica", "server", "client", "backup"],
 };
 
 /** From these rooms only types may be imported by the ones named. */
@@ -144,6 +145,7 @@ test("every file is used", () => {
     "src/cluster-level/cluster-level.ts",
     "src/server/embedded-server.ts",
     "src/needs-bun.ts",
+    "src/cli/server/http-port.ts",
     "src/raft/invariants.ts",
     "src/raft/describe.ts",
   ];

@@ -1,4 +1,3 @@
-import { isUtf8 } from "node:buffer";
 import { formatSize } from "../config/units.ts";
 import { type Bytes, fromHex, fromUtf8, toHex } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -45,16 +44,7 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
   return encoding === "hex" ? toHex(bytes) : toBase64(bytes);
 }
 
-/**
- * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,
- * depending on `encoding`. Bytes that are not valid UTF-8 fall back from text to base64.
- */
-export function jsonField(name: string, bytes: Bytes, encoding: Encoding): Record<string, string> {
-  if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
-  // Validate with `isUtf8`. `fromUtf8Strict` is much slower, because it catches an exception for every binary value.
-  const isText = encoding === "bytes" && isUtf8(bytes);
-  return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: toBase64(bytes) };
-}
+export { jsonField } from "../client/record-json.ts";
 
 /** Returns the object as one line of JSON. */
 export function jsonLine(object: unknown): string {

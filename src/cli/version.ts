@@ -23,10 +23,13 @@ export function programVersion(): string {
   return typeof KVRAFT_VERSION === "string" ? KVRAFT_VERSION : packageJson.version;
 }
 
-export function printVersion(context: Context, format: "plain" | "json"): number {
-  const version = programVersion();
+export function buildOfProgram(): { version: string; commit: string; runtime: string } {
   const commit = typeof KVRAFT_COMMIT === "string" ? KVRAFT_COMMIT : "source";
-  const runtime = `Bun ${Bun.version}`;
+  return { version: programVersion(), commit, runtime: `Bun ${Bun.version}` };
+}
+
+export function printVersion(context: Context, format: "plain" | "json"): number {
+  const { version, commit, runtime } = buildOfProgram();
   context.stdout.write(
     format === "json"
       ? jsonLine({ version, commit, runtime })

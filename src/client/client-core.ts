@@ -58,7 +58,7 @@ export class ClientCore {
     );
     this.credentials = Credentials.of(options);
     for (const end of ends) this.#adopt(end);
-    this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address));
+    this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });
@@ -96,7 +96,7 @@ export class ClientCore {
     const ends = [...new Set([this.search.current, ...this.search.ends])].map(({ address }) =>
       this.endOf(address),
     );
-    const search = new LeaderSearch(ends, attemptTimeoutMs, (address) => this.endOf(address));
+    const search = new LeaderSearch(ends, attemptTimeoutMs, (to) => this.endOf(to), this.search.isPinned);
     const calls = new LeaderCalls({ clock: this.env.clock, search, timeoutMs: this.timeoutMs });
     const close = () => {
       this.#closers.delete(close);

@@ -26,6 +26,11 @@ export interface KVClientOptions extends LoginOptions {
    * the configuration file. If there is none, the cluster of the first server that answers.
    */
   readonly clusterId?: string;
+  /**
+   * With true, the client connects only to the given servers, which pass its requests on to the leader. Use it when the
+   * addresses of the members cannot be reached, as behind a tunnel. Default: false.
+   */
+  readonly pinned?: boolean;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */
   readonly env?: ClientEnv;
 }

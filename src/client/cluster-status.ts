@@ -4,6 +4,7 @@ import type { ByteWriter } from "../lib/codec.ts";
 import { messageOf } from "../lib/error.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { method } from "../rpc/method.ts";
+import type { CallResult } from "../rpc/pending-calls.ts";
 import { printable } from "../rpc/printable.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import { isDenial, replyOf } from "./call-reply.ts";
@@ -28,7 +29,11 @@ export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Prom
 async function statusOf(end: ClientEnd, timeoutMs: number, denials: KVError[]): Promise<NodeStatus> {
   const address = formatAddress(end.address);
   const encode = (body: ByteWriter) => encodeRequestHead(body, timeoutMs);
-  const result = await end.call(method.status, encode, timeoutMs);
+  return statusOfReply(address, await end.call(method.status, encode, timeoutMs), denials);
+}
+
+/** Decodes the answer of the node at `address` to a request for its status. */
+export function statusOfReply(address: string, result: CallResult, denials: KVError[] = []): NodeStatus {
   const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
   if (reply.kind === "failure" && isDenial(reply))
     denials.push(new KVError("refused", reply.code, reply.text));

@@ -47,6 +47,8 @@ export class LeaderSearch {
   readonly #configured: readonly ClientEnd[];
   readonly #dial: (address: Address) => ClientEnd;
   readonly #attemptMs: number;
+  /** Whether the search uses only the configured servers, and lets them forward every request. */
+  readonly isPinned: boolean;
   /** All known servers, in the order in which they are tried: cluster members first, then non-members. */
   #ends: ClientEnd[];
   /**
@@ -79,7 +81,13 @@ export class LeaderSearch {
    * `attemptMs` is the usual time limit of an attempt, in ms. `dial` returns a connection (ClientEnd) for the address
    * of a new server.
    */
-  constructor(ends: readonly ClientEnd[], attemptMs: number, dial: (address: Address) => ClientEnd) {
+  constructor(
+    ends: readonly ClientEnd[],
+    attemptMs: number,
+    dial: (address: Address) => ClientEnd,
+    isPinned = false,
+  ) {
+    this.isPinned = isPinned;
     this.#configured = [...ends];
     this.#ends = [...ends];
     this.#memberCount = ends.length;
@@ -101,7 +109,7 @@ export class LeaderSearch {
 
   /** Whether the current server should forward requests to the leader, because the client cannot reach the leader itself. */
   get isDetour(): boolean {
-    return this.#detour?.via === this.current;
+    return this.isPinned || this.#detour?.via === this.current;
   }
 
   /** Returns the connection (ClientEnd) for this address. Makes a new connection if the address is not known. */
@@ -115,7 +123,7 @@ export class LeaderSearch {
    */
   learn(addresses: readonly Address[]): void {
     const names = [...new Set(addresses.map(formatAddress))].join(" ");
-    if (addresses.length === 0 || names === this.#memberNames) return;
+    if (this.isPinned || addresses.length === 0 || names === this.#memberNames) return;
     const { current } = this;
     // Two members may have the same address, and so the same connection. The list contains each connection once.
     const members = [...new Set(addresses.map((address) => this.endOf(address)))];
@@ -245,7 +253,7 @@ export class LeaderSearch {
    * redirects in a row that pointed back to their sender.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
-    if (leader === undefined) return false;
+    if (leader === undefined || this.isPinned) return false;
     const isSelf = formatAddress(leader) === formatAddress(end.address);
     this.#selfNamed = isSelf ? this.#selfNamed + 1 : 0;
     return this.#selfNamed < selfNamedMax;

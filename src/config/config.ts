@@ -1,4 +1,5 @@
 import type { Address } from "../lib/address.ts";
+import type { HttpSettings } from "./http-settings.ts";
 
 /** One entry of the setting `servers`. Clients connect to the server at `host` and `port`. */
 export interface ListedServer extends Address {
@@ -32,6 +33,8 @@ export interface ServerConfig {
    * undefined, the server uses its `host` and `peerPort` from that list.
    */
   readonly peerListen?: Address;
+  /** Undefined if the server has no HTTP port. */
+  readonly http?: HttpSettings;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
   /** The file that records changes of users and members, and refusals. Absent if there is no audit log. */

@@ -49,6 +49,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     "servers",
     "listen",
     "peerListen",
+    "http",
     "dataDir",
     "auditLog",
     "timings",

@@ -46,6 +46,13 @@ export function readSize(from: Mapping, key: string, range: Range, otherwise: nu
   return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range));
 }
 
+/** Reads `true` or `false`. An environment variable gives them as text. */
+export function readBoolean(from: Mapping, key: string, otherwise: boolean): boolean | undefined {
+  return read(from, key, "true or false", otherwise, ({ scalar }) =>
+    [true, false].find((value) => scalar === value || scalar === `${value}`),
+  );
+}
+
 /** Reads a text that must be one of `words`. */
 export function readWord<T extends string>(
   from: Mapping,

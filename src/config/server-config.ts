@@ -18,6 +18,7 @@ import {
   type Timings,
 } from "./config.ts";
 import { GivenSettings } from "./given-settings.ts";
+import { readHttp } from "./http-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { type Range, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
 import { readServers } from "./server-list.ts";
@@ -43,6 +44,7 @@ export function parseServerConfig(
   const me = readWhole(file, "me", { min: 0, max: Math.max(0, (count ?? serversMax) - 1) });
   const listen = readListen(file, "listen");
   const peerListen = readPeerListen(file, servers?.[me ?? -1]);
+  const http = readHttp(file);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
   const auditLog = readPath(file, "auditLog", "none");
   const timings = readTimings(file.mapping("timings"));
@@ -57,6 +59,7 @@ export function parseServerConfig(
   if (auditLog !== "none") Object.assign(config, { auditLog });
   const own = config.servers[config.me]!;
   const listens = {
+    ...(http && { http }),
     ...(isElsewhere(listen, own) && { listen }),
     ...(isElsewhere(peerListen, peerAddressOf(own)) && { peerListen }),
   };
@@ -73,6 +76,7 @@ export const serverKeys = [
   "servers",
   "listen",
   "peerListen",
+  "http",
   "dataDir",
   "auditLog",
   "timings",

@@ -157,7 +157,7 @@ export class Listener<Context = unknown> {
     const collect = () => this.#collectSoon();
     this.#held = new HeldBytes("clients", options.clientBytesMax ?? clientBytesMax, collect);
     this.#heldForMembers = new HeldBytes("members", memberBytesMax, collect);
-    this.#acceptor = env.net.listen(options.host, options.port, (socket) => this.#accept(socket));
+    this.#acceptor = env.net.listen(options.host, options.port, (socket) => this.accept(socket));
     this.#sweepLater();
   }
 
@@ -205,7 +205,8 @@ export class Listener<Context = unknown> {
     return this.#closing.promise;
   }
 
-  #accept(socket: Socket): SocketHandler {
+  /** Takes a new connection: from the port, or from inside of this process. */
+  accept(socket: Socket): SocketHandler {
     const connection = new Connection<Context>(this.#env.clock, socket, this.#beforeHello, this.#linkOptions);
     const timeoutMs = this.#options.helloTimeoutMs ?? helloTimeoutMs;
     const text = `no hello came within ${timeoutMs} ms`;

@@ -2,6 +2,8 @@
  * Divides the file descriptors of the process between files and connections. If too many connections were open, the log and
  * the store could not open their files, and the server would stop. So the number of connections is limited.
  */
+import type { ServerConfig } from "../config/config.ts";
+import { httpConnectionsMin } from "../config/http-settings.ts";
 import { openTablesMaxOf } from "../env/open-tables.ts";
 import { KvraftError } from "../lib/error.ts";
 import {
@@ -35,12 +37,32 @@ export interface Descriptors {
   readonly limit: number | undefined;
   /** The number of members besides this node. */
   readonly others: number;
+  /** The number of descriptors that are set aside for HTTP connections. */
+  readonly http?: number;
+}
+
+/** Describes a server at its start. HTTP gets at most half of the descriptors that are left for clients. */
+export function descriptorsOf(
+  limit: number | undefined,
+  { servers, http }: Pick<ServerConfig, "servers" | "http">,
+): Required<Descriptors> {
+  const others = servers.length - 1;
+  if (http === undefined || limit === undefined) return { limit, others, http: http?.connections ?? 0 };
+  const spare =
+    roomOf({ limit, others }) -
+    reservedOf({ others: Math.max(others, othersMin) }) -
+    unknownPeerConnectionsMin;
+  return {
+    limit,
+    others,
+    http: Math.max(httpConnectionsMin, Math.min(http.connections, Math.floor(spare / 2))),
+  };
 }
 
 /** Returns the limit on incoming connections: `wanted`, or less if the process has too few file descriptors. */
-export function connectionsMaxOf({ limit, others }: Descriptors, wanted: number): number {
+export function connectionsMaxOf({ limit, others, http = 0 }: Descriptors, wanted: number): number {
   if (limit === undefined) return wanted;
-  return Math.max(newConnectionsMin, Math.min(wanted, roomOf({ limit, others })));
+  return Math.max(newConnectionsMin, Math.min(wanted, roomOf({ limit, others }) - http));
 }
 
 /**
@@ -78,25 +100,25 @@ function reservedOf({ others }: Pick<Descriptors, "others">): number {
 }
 
 /** Returns the fewest descriptors with which a node can run: 160 in a cluster of three, 188 in a cluster of five. */
-export function descriptorsMin(others: number): number {
-  const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin;
+export function descriptorsMin(others: number, http = 0): number {
+  const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin + http;
   let limit = connections;
   while (roomOf({ limit, others }) < connections) limit++;
   return limit;
 }
 
 /** Throws a KvraftError (CONFIG) when the process may not open enough files and connections. */
-export function checkDescriptors({ limit, others }: Descriptors): void {
-  const problem = problemOfDescriptors({ limit, others });
+export function checkDescriptors(descriptors: Descriptors): void {
+  const problem = problemOfDescriptors(descriptors);
   if (problem !== undefined) throw new KvraftError("CONFIG", `Cannot start: ${problem}`);
 }
 
 /**
  * Returns a text that says how many descriptors are missing and how to raise the limit. Undefined when there are enough.
  */
-export function problemOfDescriptors({ limit, others }: Descriptors): string | undefined {
+export function problemOfDescriptors({ limit, others, http }: Descriptors): string | undefined {
   const isLarge = others > othersMin;
-  const wanted = descriptorsMin(isLarge ? others : othersMin);
+  const wanted = descriptorsMin(isLarge ? others : othersMin, http);
   if (limit === undefined || limit >= wanted) return undefined;
   const where = isLarge ? ` in a cluster of ${others + 1}` : "";
   return (

@@ -27,6 +27,7 @@ export async function startKVServer(
   options: Pick<KVServerOptions, "log" | "join"> = {},
 ): Promise<KVServer> {
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
+  if (config.http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
   for (const warning of warnings) options.log?.("warn", warning);
   // The default worker threads run main.ts, which is not in the npm package. Use the equivalent workers of the embedded
   // store.

@@ -27,7 +27,7 @@ import type { ConnectionInfo } from "../service/connection-info.ts";
 import { openRequestsMax } from "../service/service-limits.ts";
 import { answerUnformed } from "../service/unformed-requests.ts";
 import { AcceptedPeers } from "./accepted-peers.ts";
-import { checkDescriptors } from "./descriptors.ts";
+import { checkDescriptors, descriptorsOf } from "./descriptors.ts";
 import { answerFormed, Formation } from "./formation.ts";
 import {
   decodeFormRequest,
@@ -35,6 +35,7 @@ import {
   type FormReply,
   type FormRequest,
 } from "./formation-messages.ts";
+import { Gateway } from "./gateway.ts";
 import { Joining } from "./joining.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
@@ -82,6 +83,7 @@ export class KVServer {
   readonly stopped: Promise<KvraftError | undefined>;
   readonly monitor: Monitor;
 
+  readonly gateway: Gateway;
   readonly #config: ServerConfig;
   readonly #level: number;
   readonly #env: Env;
@@ -106,7 +108,7 @@ export class KVServer {
   static start(config: ServerConfig, options: KVServerOptions): KVServer {
     const env = options.env ?? realEnv();
     const log = options.log ?? (() => {});
-    checkDescriptors({ limit: env.descriptorsMax, others: config.servers.length - 1 });
+    checkDescriptors(descriptorsOf(env.descriptorsMax, config));
     const lock = lockFolder(env, config.dataDir);
     try {
       const folder = openDataFolder(
@@ -147,6 +149,7 @@ export class KVServer {
           log("warn", line),
         );
       this.#ports = this.#openPorts();
+      this.gateway = new Gateway(this.#ports, () => this.#node);
     } catch (error) {
       folder.close(false);
       throw error;

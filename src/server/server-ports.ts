@@ -1,5 +1,6 @@
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
+import type { Socket, SocketHandler } from "../env/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";
@@ -11,6 +12,7 @@ import {
   clientsMaxOf,
   connectionsMaxOf,
   type Descriptors,
+  descriptorsOf,
   problemOfDescriptors,
   unknownPeersMaxOf,
 } from "./descriptors.ts";
@@ -30,6 +32,7 @@ export interface ServerPortsOptions {
  * connections depends on how many file descriptors the process may have (descriptors.ts).
  */
 export class ServerPorts {
+  readonly httpConnectionsMax: number;
   readonly #options: ServerPortsOptions;
   readonly #owner: ListenerOwner<ConnectionInfo>;
   readonly #listeners: readonly Listener<ConnectionInfo>[];
@@ -40,7 +43,13 @@ export class ServerPorts {
   constructor(options: ServerPortsOptions, owner: ListenerOwner<ConnectionInfo>) {
     this.#options = options;
     this.#owner = owner;
+    this.httpConnectionsMax = descriptorsOf(options.env.descriptorsMax, options.config).http;
     this.#listeners = this.#listen();
+  }
+
+  /** Hands a connection inside of this process to the port for clients. */
+  accept(socket: Socket): SocketHandler {
+    return this.#listeners[0]!.accept(socket);
   }
 
   /** Calls `visit` with each accepted connection of this role. */
@@ -88,7 +97,11 @@ export class ServerPorts {
 
   get #descriptors(): Descriptors {
     const { env, config, memberCount } = this.#options;
-    return { limit: env.descriptorsMax, others: Math.max(config.servers.length, memberCount()) - 1 };
+    return {
+      limit: env.descriptorsMax,
+      others: Math.max(config.servers.length, memberCount()) - 1,
+      http: this.httpConnectionsMax,
+    };
   }
 
   get #connectionsMax(): number {

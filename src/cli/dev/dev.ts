@@ -116,6 +116,7 @@ function announce(context: Context, plan: DevPlan): void {
     `Starting ${addresses.length} ${addresses.length === 1 ? "server" : "servers"}: ${addresses.join(" ")}`,
     ...plan.notes,
     `Data and logs: ${plan.dataDir} (kept between runs)`,
+    `Console and HTTP API: http://127.0.0.1:${plan.httpPorts[0]}/`,
     `From another shell: kvraft -e ${addresses.join(",")} status`,
   ];
   context.stderr.write(`${lines.join("\n")}\n`);

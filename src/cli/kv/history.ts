@@ -1,10 +1,11 @@
+import { versionJson } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { writeLines } from "../line-writer.ts";
-import { decodeArgument, jsonField } from "../output.ts";
+import { decodeArgument } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { limitFlag, numberFlag, revisionFlag } from "./range-flags.ts";
-import { recordFields, writeField } from "./record-lines.ts";
+import { writeField } from "./record-lines.ts";
 
 export const historyCommand: Command = {
   name: "history",
@@ -39,13 +40,8 @@ export const historyCommand: Command = {
       });
       const count = await writeLines(context.stdout, versions, (lines, version) => {
         const type = version.isDeleted ? "delete" : "put";
-        if (settings.format === "json") {
-          const record = { ...version, modified: version.revision };
-          const fields = version.isDeleted
-            ? jsonField("key", key, settings.encoding)
-            : recordFields(key, record, settings);
-          return lines.text(JSON.stringify({ ...fields, type, revision: version.revision }));
-        }
+        if (settings.format === "json")
+          return lines.text(JSON.stringify(versionJson(key, version, settings.encoding)));
         lines.text(`${version.revision}`);
         lines.text(type);
         if (!version.isDeleted) writeField(lines, version.value, settings);

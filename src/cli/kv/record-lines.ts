@@ -1,4 +1,5 @@
 import type { KeyRecord } from "../../client/kv-client.ts";
+import { recordJson } from "../../client/record-json.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../line-writer.ts";
@@ -25,19 +26,5 @@ export function writeField(lines: LineWriter, bytes: Bytes, { encoding }: Settin
 
 /** Returns the JSON object for a key, its value and its metadata. All commands print this format, and `import` reads it. */
 export function recordFields(key: Bytes, record: KeyRecord, { encoding }: Settings): Record<string, unknown> {
-  const { value, created, modified, count } = record;
-  return {
-    ...jsonField("key", key, encoding),
-    ...jsonField("value", value, encoding),
-    ...{ created, modified, count },
-    ...lifetimeFields(record),
-  };
-}
-
-/** The fields `lease` and `expires` in JSON. Each one is there only when the key has it. */
-export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, string> {
-  return {
-    ...(lease !== undefined && { lease }),
-    ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
-  };
+  return recordJson(key, record, encoding);
 }

@@ -1,9 +1,9 @@
+import { lifetimeFields } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { decodeArgument, jsonField, jsonLine } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { formatRemaining } from "./lifetime-flags.ts";
-import { lifetimeFields } from "./record-lines.ts";
 
 export const ttlCommand: Command = {
   name: "ttl",

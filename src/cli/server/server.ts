@@ -152,6 +152,7 @@ async function runServer(
       ...(join === undefined ? {} : { join }),
     };
     const server = await startKVServer(config, options);
+    await serveHttp(server, config, log);
     reload.serve(server);
     stopRequest.serve(server);
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
@@ -162,6 +163,22 @@ async function runServer(
   } finally {
     stopRequest.unlisten();
     setTimeout(() => process.exit(), lingerMs).unref();
+  }
+}
+
+/** Opens the HTTP port, if the server has one. If that fails, stops the server and throws. */
+async function serveHttp(
+  server: KVServer,
+  { http, limits }: ServerConfig,
+  log: (level: LogLevel, line: string) => void,
+): Promise<void> {
+  if (http === undefined) return;
+  try {
+    const { openHttpPort } = await import("./http-port.ts");
+    openHttpPort(server, { http, limits }, log);
+  } catch (error) {
+    await server.stop();
+    throw error;
   }
 }
 

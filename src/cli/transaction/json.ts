@@ -11,9 +11,8 @@
 import { suggest } from "../../config/suggest.ts";
 import type { Comparison } from "../../kv/transaction/comparison.ts";
 import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
-import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 import type { KvraftError } from "../../lib/error.ts";
-import { escapeBytes } from "../argument-bytes.ts";
 import type { Call, Flag, Settings } from "../context.ts";
 import { formOf, formsOf } from "../kv/field-forms.ts";
 import { rangeFlags } from "../kv/range-flags.ts";
@@ -51,8 +50,8 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // Ignore --hex and --base64: in JSON, the field name gives the encoding, as in `keyHex`.
-    this.#settings = { ...settings, encoding: "bytes" };
+    // Ignore --hex and --base64: in JSON, the field name gives the encoding, as in `keyHex`. `#bytesOf` returns hex.
+    this.#settings = { ...settings, encoding: "hex" };
     this.#source = source;
   }
 
@@ -135,8 +134,8 @@ class JsonReader {
   }
 
   /**
-   * Decodes the field `<name>`, `<name>Hex` or `<name>Base64`, and returns its bytes as a command-line argument (see
-   * `escapeBytes`). Returns undefined when there is no such field.
+   * Decodes the field `<name>`, `<name>Hex` or `<name>Base64`, and returns its bytes as hexadecimal digits.
+   * Returns undefined when there is no such field.
    */
   #bytesOf(fields: Fields, name: string): string | undefined {
     const form = formOf(formsOf(name), (each) => fields.has(each));
@@ -144,10 +143,7 @@ class JsonReader {
     const node = fields.get(form.name)!;
     if (node.kind !== "string" || !node.text.isWellFormed())
       throw this.#source.error(node.line, `"${form.name}" must be a string`);
-    const { text } = node;
-    return form.encoding === "bytes"
-      ? text
-      : this.#source.at(node.line, "", () => escapeBytes(decodeArgument(text, form.encoding, name)));
+    return toHex(this.#source.at(node.line, "", () => decodeArgument(node.text, form.encoding, name)));
   }
 
   /** Returns a scalar field, such as `operator` or `limit`, as a string: both 5 and "5" become "5". Undefined if absent. */

@@ -1,4 +1,5 @@
 import type { Watch, WatchEvent, WatchOptions } from "../../client/kv-client.ts";
+import { eventJson } from "../../client/record-json.ts";
 import { eventKinds } from "../../kv/history/event-row.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
@@ -6,9 +7,9 @@ import type { Call, Command, Context, Settings } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { numberFlag, rangeFlags, rangeOf, rangeOptions } from "../kv/range-flags.ts";
-import { recordFields, writeField } from "../kv/record-lines.ts";
+import { writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../line-writer.ts";
-import { decodeArgument, jsonField } from "../output.ts";
+import { decodeArgument } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
 
@@ -142,18 +143,7 @@ async function printEvents(
 
 function writeEvent(lines: LineWriter, event: WatchEvent, settings: Settings): void {
   const { type, revision, key, record, previous } = event;
-  if (settings.format === "json") {
-    const fields =
-      record === undefined ? jsonField("key", key, settings.encoding) : recordFields(key, record, settings);
-    return lines.text(
-      JSON.stringify({
-        ...fields,
-        type,
-        revision,
-        previous: previous && recordFields(key, previous, settings),
-      }),
-    );
-  }
+  if (settings.format === "json") return lines.text(JSON.stringify(eventJson(event, settings.encoding)));
   lines.text(`${revision}`);
   lines.text(type);
   writeField(lines, key, settings);

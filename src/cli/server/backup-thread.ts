@@ -1,0 +1,88 @@
+/**
+ * Writes a backup for a download. SQLite blocks while it writes and syncs the file, and a blocked leader would lose its
+ * leadership. So a thread of its own does the work, and asks the event loop for one chunk of the state at a time.
+ */
+import { on, once } from "node:events";
+import { mkdtemp, open, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { parentPort, Worker, workerData } from "node:worker_threads";
+import type { SnapshotSource } from "../../backup/save.ts";
+import { KVError } from "../../client/kv-error.ts";
+import { workerProgram } from "../../env/real-env.ts";
+import type { BackupFile } from "../../http/http-host.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { programVersion } from "../version.ts";
+
+type Start = Pick<SnapshotSource, "clusterId" | "index" | "term" | "bytes"> & { readonly path: string };
+/** A message without a chunk ends the state. If it has no `rowCount` either, the thread gives up. */
+type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
+type FromThread = "next" | "done" | { readonly problem: string };
+
+/** Returns the backup as an open file without a name. Rejects with a KvraftError or a KVError. */
+export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
+  let folder: string | undefined;
+  try {
+    folder = await mkdtemp(`${tmpdir()}/kvraft-backup-`);
+    await feedThread(`${folder}/backup`, source, signal);
+    const file = await open(`${folder}/backup`);
+    const { size } = await file.stat();
+    const chunks = file.createReadStream();
+    return { bytes: size, chunks, close: () => chunks.destroy() };
+  } catch (cause) {
+    if (cause instanceof KVError) throw cause;
+    const advice = 'give the server another TMPDIR, or use "kvraft snapshot save"';
+    throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });
+  } finally {
+    if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function feedThread(path: string, source: SnapshotSource, signal: AbortSignal): Promise<void> {
+  const { clusterId, index, term, bytes } = source;
+  const thread = new Worker(workerProgram, {
+    workerData: { path, clusterId, index, term, bytes } satisfies Start,
+  });
+  const exited = once(thread, "exit").catch(() => {});
+  const send = (message: ToThread) => thread.postMessage(message);
+  const chunks = source[Symbol.asyncIterator]();
+  try {
+    for await (const [message] of on(thread, "message") as AsyncIterable<[FromThread]>) {
+      if (message === "done") return;
+      if (message !== "next") throw new Error(message.problem);
+      signal.throwIfAborted();
+      const { done, value } = await chunks.next();
+      send(done ? { rowCount: source.rowCount } : { chunk: new Uint8Array(value) });
+    }
+  } finally {
+    send({});
+    await exited;
+  }
+}
+
+/** The program of the thread. */
+export async function serveBackupThread(): Promise<void> {
+  const { saveSnapshot } = await import("../../backup/save.ts");
+  const { path, ...head } = workerData as Start;
+  const send = (message: FromThread) => parentPort!.postMessage(message);
+  const source = {
+    ...head,
+    rowCount: undefined as number | undefined,
+    async *[Symbol.asyncIterator]() {
+      for (;;) {
+        send("next");
+        const [{ chunk, rowCount }] = (await once(parentPort!, "message")) as [ToThread];
+        source.rowCount = rowCount;
+        if (chunk === undefined) return;
+        yield chunk;
+      }
+    },
+  };
+  try {
+    const options = { createdAt: new Date().toISOString(), version: programVersion(), progress: () => {} };
+    await saveSnapshot(path, async () => source, options);
+    send("done");
+  } catch (error) {
+    send({ problem: messageOf(error) });
+  }
+}

@@ -1,0 +1,52 @@
+/** The JSON form of records, which the command line and the HTTP API share. */
+import { isUtf8 } from "../env/is-utf8.ts";
+import type { KeyRecord } from "../kv/key-record.ts";
+import { type Bytes, fromUtf8, toHex } from "../lib/bytes.ts";
+import type { KeyVersion } from "./scanned-record.ts";
+import type { WatchEvent } from "./watch/watch-event.ts";
+
+type Encoding = "bytes" | "hex" | "base64";
+
+/**
+ * Encodes bytes as one JSON field. For the name `value`, the field is `value` (text), `valueHex` or `valueBase64`,
+ * depending on `encoding`. Bytes that are not valid UTF-8 fall back from text to base64.
+ */
+export function jsonField(name: string, bytes: Bytes, encoding: Encoding = "bytes"): Record<string, string> {
+  if (encoding === "hex") return { [`${name}Hex`]: toHex(bytes) };
+  // Validate with `isUtf8`. `fromUtf8Strict` is much slower, because it catches an exception for every binary value.
+  const isText = encoding === "bytes" && isUtf8(bytes);
+  return isText ? { [name]: fromUtf8(bytes) } : { [`${name}Base64`]: bytes.toBase64() };
+}
+
+/** Returns the JSON object for a key, its value and its metadata. `kvraft import` reads this form. */
+export function recordJson(key: Bytes, record: KeyRecord, encoding?: Encoding): Record<string, unknown> {
+  const { value, created, modified, count } = record;
+  return {
+    ...jsonField("key", key, encoding),
+    ...jsonField("value", value, encoding),
+    ...{ created, modified, count },
+    ...lifetimeFields(record),
+  };
+}
+
+/** The fields `lease` and `expires` in JSON. Each one is there only when the key has it. */
+export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, string> {
+  return {
+    ...(lease !== undefined && { lease }),
+    ...(expires !== undefined && { expires: new Date(expires).toISOString() }),
+  };
+}
+
+export function versionJson(key: Bytes, version: KeyVersion, encoding?: Encoding): object {
+  const { isDeleted, revision } = version;
+  if (isDeleted) return { ...jsonField("key", key, encoding), type: "delete", revision };
+  return { ...recordJson(key, { ...version, modified: revision }, encoding), type: "put", revision };
+}
+
+export function eventJson(
+  { type, revision, key, record, previous }: WatchEvent,
+  encoding?: Encoding,
+): object {
+  const fields = record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
+  return { ...fields, type, revision, previous: previous && recordJson(key, previous, encoding) };
+}

@@ -1,0 +1,57 @@
+import { KvraftError } from "../../lib/error.ts";
+import { HttpError } from "../http-error.ts";
+import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+export const clusterRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/status",
+    name: "status",
+    summary: "Show the status of every member. This works without a leader",
+    responses: { 200: "Status" },
+    answer: async ({ client, host }) => {
+      const own = (await client.status())[0]!;
+      const nodes = [own, ...(await host.statusOfPeers())].sort((a, b) => a.address.localeCompare(b.address));
+      return jsonResponse({ leader: own.leader || null, self: own.nodeId, nodes });
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/members",
+    name: "members",
+    summary: "List the members, each with its role and its lag",
+    responses: { 200: "Members" },
+    answer: async ({ client }) => jsonResponse(await client.members()),
+  },
+  {
+    method: "GET",
+    path: "/v1/snapshot",
+    name: "snapshot",
+    summary: "Download a backup, the same file that kvraft snapshot save writes",
+    responses: { 200: "application/vnd.sqlite3" },
+    counts: "backups",
+    answer: snapshot,
+  },
+];
+
+async function snapshot({ client, host, exchange }: ApiCall): Promise<HttpResponse> {
+  const stream = await client.snapshot({ fresh: true });
+  exchange.defer(() => void stream.close());
+  const file = await host.saveBackup(stream, exchange.signal).catch((error: unknown) => {
+    throw error instanceof KvraftError ? new HttpError(503, error.code, error.message, "not-done") : error;
+  });
+  exchange.defer(() => file.close());
+  return {
+    status: 200,
+    headers: {
+      "Content-Type": "application/vnd.sqlite3",
+      "Content-Disposition": `attachment; filename="backup-${stream.revision}.kvraft"`,
+      "Content-Length": `${file.bytes}`,
+      "Kvraft-Revision": `${stream.revision}`,
+    },
+    body: async (write) => {
+      for await (const chunk of file.chunks) await write(chunk);
+    },
+  };
+}

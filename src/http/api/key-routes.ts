@@ -1,0 +1,169 @@
+import { type Comparison, compare, type KeyRecord, operations } from "../../client/kv-client.ts";
+import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { badRequest, HttpError, quoted } from "../http-error.ts";
+import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+const ofKey = { path: "/v1/kv/{key}", headers: ["If-Match", "If-None-Match"] } as const;
+
+export const keyRoutes: readonly Route[] = [
+  {
+    ...ofKey,
+    method: "GET",
+    name: "get",
+    summary: "Read the value of a key. The headers have its revisions, its lease and its expiry",
+    query: ["revision", "encoding"],
+    responses: { 200: "application/octet-stream", 304: "" },
+    answer: get,
+  },
+  {
+    ...ofKey,
+    method: "PUT",
+    name: "put",
+    summary: "Set the value of a key",
+    query: ["ttl", "lease", "encoding"],
+    body: "application/octet-stream",
+    responses: { 200: "Revision", 201: "Revision" },
+    answer: put,
+  },
+  {
+    ...ofKey,
+    method: "DELETE",
+    name: "delete",
+    summary: "Delete a key",
+    query: ["encoding"],
+    responses: { 200: "Revision" },
+    answer: deleteKey,
+  },
+  {
+    method: "POST",
+    path: "/v1/txn",
+    name: "transaction",
+    summary: "Run a transaction. A false condition is no error: the field branch says which branch ran",
+    body: "Transaction",
+    responses: { 200: "TransactionResult" },
+    answer: transaction,
+  },
+];
+
+/** Returns the lowest key above `key`. */
+export function keyAfter(key: Bytes): Bytes {
+  return concatBytes([key, Uint8Array.of(0)]);
+}
+
+async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
+  const [match, noneMatch] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
+  // Unlike `getRecord`, a scan tells the revision of the database.
+  const scan = client.scan({ ...given, start: given.key!, end: keyAfter(given.key!), limit: 1 });
+  const [record] = await Array.fromAsync(scan);
+  const revision = scan.revision!;
+  if (record === undefined) throw noKey(revision);
+  const matches = (tags: Tags) => tags === "*" || tags.includes(record.modified);
+  if (match !== undefined && !matches(match)) throw conditionFalse(revision);
+  const fields = headersOf(record, revision);
+  if (noneMatch !== undefined && matches(noneMatch)) return { status: 304, headers: fields, body: "" };
+  return {
+    status: 200,
+    headers: { "Content-Type": "application/octet-stream", ...fields },
+    body: record.value,
+  };
+}
+
+function headersOf({ created, modified, count, lease, expires }: KeyRecord, revision: number): HeaderFields {
+  return {
+    ETag: `"${modified}"`,
+    "Kvraft-Revision": `${revision}`,
+    "Kvraft-Created": `${created}`,
+    "Kvraft-Modified": `${modified}`,
+    "Kvraft-Count": `${count}`,
+    ...(lease !== undefined && { "Kvraft-Lease": lease }),
+    ...(expires !== undefined && { "Kvraft-Expires": new Date(expires).toISOString() }),
+  };
+}
+
+async function put(call: ApiCall): Promise<HttpResponse> {
+  const { client, given, body } = call;
+  const key = given.key!;
+  const lifetime = { ttlMs: given.ttl, lease: given.lease };
+  const conditions = conditionsOf(call);
+  // The result of this question is one bit. The previous record could be too large for the servers to keep for a retry.
+  const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
+  const done = await client
+    .transaction()
+    .if(...conditions)
+    .then(isNew, operations.put(key, body, lifetime))
+    .run();
+  if (!done.isTrue) throw conditionFalse(done.revision);
+  return written(done.revision, done.results[0].isTrue ? 201 : 200);
+}
+
+function written(revision: number, status: number): HttpResponse {
+  return jsonResponse({ revision }, status, { ETag: `"${revision}"`, "Kvraft-Revision": `${revision}` });
+}
+
+async function deleteKey(call: ApiCall): Promise<HttpResponse> {
+  const done = await call.client
+    .transaction()
+    .if(...conditionsOf(call))
+    .then(operations.delete(call.given.key!))
+    .run();
+  const { revision } = done;
+  if (!done.isTrue) throw conditionFalse(revision);
+  if (!done.results[0]) throw noKey(revision);
+  return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
+}
+
+async function transaction({ host, client, body, turns }: ApiCall): Promise<HttpResponse> {
+  const run = await turns
+    .run(() => host.parseTransaction(body))
+    .catch((error: unknown) => {
+      throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
+    });
+  const resultOf = await run(client);
+  return turns.run(() => {
+    const result = resultOf();
+    return jsonResponse(result, 200, { "Kvraft-Revision": `${result.revision}` });
+  });
+}
+
+/** The revisions of a conditional header. `*` stands for any revision of a key that exists. */
+type Tags = "*" | readonly number[];
+
+/** The maximum number of revisions in one header. Each becomes a comparison of a transaction. */
+const tagsMax = 16;
+
+function tagsOf(headers: ApiCall["headers"], name: "If-Match" | "If-None-Match"): Tags | undefined {
+  const text = headers.get(name.toLowerCase());
+  if (text === undefined || text === "*") return text;
+  // A proxy that compresses adds W/, and a shell removes quotes. The revision is exact in both cases.
+  const tags = text
+    .split(",", tagsMax + 1)
+    .map((tag) => Number(/^(?:W\/)?("?)(\d{1,15})\1$/.exec(tag.trim())?.[2]));
+  if (tags.length <= tagsMax && !tags.includes(Number.NaN)) return tags;
+  throw badRequest(`${name} is ${quoted(text)}, must be * or an ETag such as "7"`);
+}
+
+function conditionsOf({ given, headers }: ApiCall): Comparison[] {
+  const modified = compare.modifiedOf(given.key!);
+  const [match = [], noneMatch = []] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
+  if (match.length > 1) throw badRequest("If-Match has several ETags, and a write takes only one");
+  return [
+    ...(match === "*" ? [modified.isNot(0)] : match.map(modified.is)),
+    ...(noneMatch === "*" ? [modified.is(0)] : noneMatch.map(modified.isNot)),
+  ];
+}
+
+function noKey(revision: number): HttpError {
+  return at(revision, new HttpError(404, "ErrNoKey", "The key does not exist", "done"));
+}
+
+function conditionFalse(revision: number): HttpError {
+  const text = "The condition is false, and nothing was changed; read the key again for its present ETag";
+  return at(revision, new HttpError(412, "ConditionFalse", text, "done"));
+}
+
+function at(revision: number, error: HttpError): HttpError {
+  error.headers["Kvraft-Revision"] = `${revision}`;
+  return error;
+}

@@ -1,0 +1,36 @@
+import { listBytesMax, listRowsDefault } from "../http-limits.ts";
+import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
+import type { ApiCall } from "./route.ts";
+
+/** About how many bytes of memory a row takes besides its key and its value. */
+const rowBytes = 100;
+
+/** The rows of one response. Their number and their size are limited, and they count as memory of the connection. */
+export class ListPage<Row> {
+  readonly rows: Row[] = [];
+  readonly rowsMax: number;
+  /** Whether rows were left out. */
+  more = false;
+  readonly #call: ApiCall;
+  #bytes = 0;
+
+  constructor(call: ApiCall) {
+    this.#call = call;
+    this.rowsMax = call.given.limit ?? listRowsDefault;
+  }
+
+  /** Adds a row whose keys and values have `bytes` bytes. Returns false, and adds nothing, when the page is full. */
+  add(row: Row, bytes: number): boolean {
+    this.more ||= this.rows.length === this.rowsMax || this.#bytes >= listBytesMax;
+    if (this.more) return false;
+    this.rows.push(row);
+    this.#bytes += bytes;
+    this.#call.exchange.hold(this.#bytes + this.rows.length * rowBytes);
+    return true;
+  }
+
+  /** Encodes the result of `fields`, and the field `more`, when the turn has time for it. */
+  response(fields: () => object, headers: HeaderFields = {}): Promise<HttpResponse> {
+    return this.#call.turns.run(() => jsonResponse({ ...fields(), more: this.more }, 200, headers));
+  }
+}

@@ -1,0 +1,106 @@
+import { rangeOf } from "../../client/given-range.ts";
+import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
+import { jsonField, recordJson, versionJson } from "../../client/record-json.ts";
+import { rangeOfPrefix } from "../../kv/key-range.ts";
+import { type Bytes, compareBytes, toHex } from "../../lib/bytes.ts";
+import { badRequest } from "../http-error.ts";
+import type { HttpResponse } from "../wire/response.ts";
+import { keyAfter } from "./key-routes.ts";
+import { ListPage } from "./list-page.ts";
+import type { Given } from "./parameters.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+export const listRoutes: readonly Route[] = [
+  {
+    method: "GET",
+    path: "/v1/kv",
+    name: "list",
+    summary: "List keys in order, one page at a time",
+    query: ["prefix", "start", "end", "after", "limit", "keys", "separator", "revision", "encoding"],
+    responses: { 200: "List" },
+    answer: list,
+  },
+  {
+    method: "GET",
+    path: "/v1/history/{key}",
+    name: "history",
+    summary: "List the versions of a key, the newest first",
+    query: ["limit", "revision", "encoding"],
+    responses: { 200: "History" },
+    answer: history,
+  },
+];
+
+/** With a separator, one scan reads this many keys. The next scan begins after the last folder, however large that is. */
+const keysPerFolderScan = 32;
+
+async function list(call: ApiCall): Promise<HttpResponse> {
+  const { given } = call;
+  if (given.separator?.length === 0)
+    throw badRequest("separator is empty; give one such as /, or leave it out");
+  const page = new ListPage<ScannedRecord | Bytes>(call);
+  const { revision, next } = await readRange(call, page);
+  const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
+  const folders = page.rows.filter((row) => row instanceof Uint8Array);
+  return page.response(
+    () => ({
+      revision,
+      records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
+      folders: given.separator && folders.map((key) => jsonField("key", key)),
+      next: next && urlOf({ ...given, revision, start: next }),
+    }),
+    { "Kvraft-Revision": `${revision}` },
+  );
+}
+
+/** Fills the page with records and folders of one revision. `next` is the first key that did not fit. */
+async function readRange(
+  { client, given }: ApiCall,
+  page: ListPage<ScannedRecord | Bytes>,
+): Promise<{ revision: number; next?: Bytes }> {
+  const limit = given.separator === undefined ? page.rowsMax + 1 : keysPerFolderScan;
+  let start: Bytes | undefined = rangeOf(given).start;
+  if (given.after !== undefined && compareBytes(given.after, start) >= 0) start = keyAfter(given.after);
+  let { revision } = given;
+  for (let count = limit; count === limit && start !== undefined; ) {
+    const scan = client.scan({
+      ...given,
+      ...(revision && { revision }),
+      start,
+      limit,
+      keysOnly: given.keys === true,
+    });
+    count = 0;
+    for await (const record of scan) {
+      count++;
+      if (start === undefined || compareBytes(record.key, start) < 0) continue;
+      const folder = folderOf(record.key, given);
+      if (!page.add(folder ?? record, record.key.length + record.value.length))
+        return { revision: scan.revision!, next: record.key };
+      start = folder === undefined ? keyAfter(record.key) : rangeOfPrefix(folder).end;
+    }
+    revision = scan.revision;
+  }
+  return { revision: revision! };
+}
+
+/** Returns the key up to and including the first separator after the prefix. Undefined if there is no such separator. */
+function folderOf(key: Bytes, { prefix, separator }: Given): Bytes | undefined {
+  const at = separator === undefined ? -1 : Buffer.from(key).indexOf(separator, prefix?.length ?? 0);
+  return at < 0 ? undefined : new Uint8Array(key.subarray(0, at + separator!.length));
+}
+
+function urlOf({ after: _, ...given }: Given): string {
+  const pairs = Object.entries({ ...given, encoding: "hex" }).map(
+    ([name, value]) => `${name}=${value instanceof Uint8Array ? toHex(value) : value}`,
+  );
+  return `/v1/kv?${pairs.join("&")}`;
+}
+
+async function history(call: ApiCall): Promise<HttpResponse> {
+  const key = call.given.key!;
+  const page = new ListPage<KeyVersion>(call);
+  for await (const version of call.client.versions(key, { ...call.given, limit: page.rowsMax + 1 }))
+    if (!page.add(version, key.length + version.value.length)) break;
+  return page.response(() => ({ versions: page.rows.map((version) => versionJson(key, version)) }));
+}

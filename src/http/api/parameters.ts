@@ -1,0 +1,147 @@
+/** The parameters of paths and queries. One table gives their checks and their description in the OpenAPI document. */
+import { isLeaseId } from "../../client/given-lifetime.ts";
+import { suggest } from "../../config/suggest.ts";
+import { parseDuration } from "../../config/units.ts";
+import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
+import { type Bytes, fromHex, fromUtf8Strict } from "../../lib/bytes.ts";
+import { badRequest, quoted } from "../http-error.ts";
+import { listRowsDefault, listRowsMax } from "../http-limits.ts";
+
+interface Parameter<Value> {
+  readonly description: string;
+  readonly schema: object;
+  /** Describes the valid values in an error message. */
+  readonly wanted: string;
+  /** Returns undefined if the value is not valid. Each character of `text` stands for one byte. */
+  readonly parse: (text: string, isHex: boolean) => Value | undefined;
+}
+
+function bytes(description: string): Parameter<Bytes> {
+  return {
+    description,
+    schema: { type: "string", examples: ["a"] },
+    wanted: "two hexadecimal digits for each byte",
+    parse: (text, isHex) => (isHex ? fromHex(text) : new Uint8Array(Buffer.from(text, "latin1"))),
+  };
+}
+
+function whole(description: string, maximum = 10 ** 15): Parameter<number> {
+  return {
+    description,
+    schema: { type: "integer", minimum: 1, maximum },
+    wanted: `a whole number from 1 to ${maximum}`,
+    parse: (text) => (/^[1-9]\d{0,15}$/.test(text) && Number(text) <= maximum ? Number(text) : undefined),
+  };
+}
+
+function flag(description: string): Parameter<boolean> {
+  return {
+    description,
+    schema: { type: "boolean" },
+    wanted: "1, 0, true or false",
+    parse: (text) => (/^(|1|true)$/.test(text) ? true : /^(0|false)$/.test(text) ? false : undefined),
+  };
+}
+
+function name(description: string, example: string): Parameter<string> {
+  return {
+    description,
+    schema: { type: "string", minLength: 1, examples: [example] },
+    wanted: "UTF-8 text",
+    parse: (text) => fromUtf8Strict(Buffer.from(text, "latin1")),
+  };
+}
+
+export const parameters = {
+  key: bytes("The key."),
+  prefix: bytes("Only keys that begin with these bytes."),
+  start: bytes("Only this key and higher keys."),
+  end: bytes("Only keys below this key."),
+  after: bytes("Only keys above this key."),
+  separator: bytes("Keys that have these bytes after the prefix are listed as folders."),
+  revision: whole("Reads the database as it was at this revision."),
+  from: whole("The first revision whose changes are wanted. Default: the next revision."),
+  limit: whole(`The maximum number of rows. Default: ${listRowsDefault}.`, listRowsMax),
+  keys: flag("Lists only the keys."),
+  previous: flag("Adds the record that the key had before the change."),
+  verbose: flag("Lists the checks that pass, too."),
+  check: name("The name of one check.", "leader"),
+  user: name("The name of the user.", "alice"),
+  role: name("The name of the role.", "readers"),
+  encoding: {
+    description: "With hex, all keys in the path and in the query are hexadecimal digits.",
+    schema: { type: "string", enum: ["hex"] },
+    wanted: "hex",
+    parse: (text) => (text === "hex" ? text : undefined),
+  },
+  ttl: {
+    description:
+      "The time to live, such as 10s. A put with keep does not change the time to live of the key.",
+    schema: { type: "string", pattern: "^(keep|[0-9]{1,12}(\\.[0-9]+)?(ms|s|m|h|d))$", examples: ["10s"] },
+    wanted: "a duration with a unit, from 10ms to 10 years, such as 30s",
+    parse: (text): number | "keep" | undefined => {
+      const ms = /\d\s*$/.test(text.slice(0, 64)) ? 0 : (parseDuration(text.slice(0, 64)) ?? 0);
+      return text === "keep" ? text : ms >= ttlMsMin && ms <= ttlMsMax ? ms : undefined;
+    },
+  },
+  lease: {
+    description: "The id of the lease with which the key ends. With keep, the key keeps its lease.",
+    schema: { type: "string", pattern: "^(keep|[0-9a-f]{16})$" },
+    wanted: "keep, or the 16 hexadecimal digits of a lease",
+    parse: (text) => (text === "keep" || isLeaseId(text) ? text : undefined),
+  },
+  id: {
+    description: "The id of the lease.",
+    schema: { type: "string", pattern: "^[0-9a-f]{16}$" },
+    wanted: "the 16 hexadecimal digits of a lease",
+    parse: (text) => (isLeaseId(text) ? text.toLowerCase() : undefined),
+  },
+} satisfies Record<string, Parameter<unknown>>;
+
+export type ParameterName = keyof typeof parameters;
+
+/** The checked parameters of one request. */
+export type Given = {
+  readonly [Name in ParameterName]?: NonNullable<ReturnType<(typeof parameters)[Name]["parse"]>>;
+};
+
+/**
+ * Checks the parameters of a request. Throws an HttpError. An unknown parameter is an error, because a mistyped `ttl` or
+ * `prefix` would change what the request does.
+ */
+export function parseParameters(
+  ofPath: Readonly<Record<string, string>>,
+  query: string,
+  known: readonly ParameterName[],
+): Given {
+  const texts = new Map(
+    Object.entries(ofPath).map(([key, text]) => [key as ParameterName, withoutEscapes(text)]),
+  );
+  for (const [pair] of query.matchAll(/[^&]+/g)) {
+    const [word = ""] = pair.split("=", 1);
+    const key = known.find((each) => each === word);
+    if (key === undefined) throw badRequest(`unknown parameter ${quoted(word)}; ${hintFor(word, known)}`);
+    if (texts.has(key)) throw badRequest(`the parameter ${key} is there twice`);
+    texts.set(key, withoutEscapes(pair.slice(word.length + 1).replaceAll("+", " ")));
+  }
+  const given: Record<string, unknown> = {};
+  for (const [key, text] of texts) {
+    given[key] = parameters[key].parse(text, texts.get("encoding") === "hex");
+    if (given[key] === undefined)
+      throw badRequest(`${key} is ${quoted(text)}, must be ${parameters[key].wanted}`);
+  }
+  return given;
+}
+
+function hintFor(word: string, known: readonly string[]): string {
+  const near = suggest(word.slice(0, 32), known);
+  if (near !== undefined) return `did you mean ${near}?`;
+  return known.length === 0 ? "this request has no parameters" : `wanted one of ${known.join(", ")}`;
+}
+
+/** Replaces each %XX by its byte. `decodeURIComponent` would refuse the bytes that are not UTF-8. */
+function withoutEscapes(text: string): string {
+  if (/%(?![\da-f]{2})/i.test(text))
+    throw badRequest(`${quoted(text)} has a % without two hexadecimal digits; write a percent sign as %25`);
+  return unescape(text);
+}

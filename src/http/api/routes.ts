@@ -1,0 +1,62 @@
+import { HttpError, quoted } from "../http-error.ts";
+import type { RequestHead } from "../wire/request-head.ts";
+import { jsonResponse } from "../wire/response.ts";
+import { clusterRoutes } from "./cluster-routes.ts";
+import { keyRoutes } from "./key-routes.ts";
+import { leaseRoutes } from "./lease-routes.ts";
+import { listRoutes } from "./list-routes.ts";
+import { openApiDocument } from "./open-api.ts";
+import type { Route } from "./route.ts";
+import { watchRoute } from "./watch-route.ts";
+
+export const routes: readonly Route[] = [
+  ...keyRoutes,
+  ...listRoutes,
+  watchRoute,
+  ...leaseRoutes,
+  ...clusterRoutes,
+  {
+    method: "GET",
+    path: "/version",
+    name: "version",
+    summary: "Show the version of this server",
+    responses: { 200: "Version" },
+    isPublic: true,
+    counts: "nothing",
+    answer: ({ host }) => jsonResponse(host.build),
+  },
+  {
+    method: "GET",
+    path: "/openapi.json",
+    name: "openApi",
+    summary: "Describe this API",
+    responses: { 200: "application/json" },
+    isPublic: true,
+    answer: ({ host, turns }) => turns.run(() => jsonResponse(openApiDocument(routes, host.build.version))),
+  },
+];
+
+const patterns = routes.map(({ path }) => {
+  const source = path
+    .replaceAll(".", "\\.")
+    .replace("{key}", "(?<key>.*)")
+    .replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)");
+  return new RegExp(`^${source}$`);
+});
+
+/** Returns the route of a request, and the parameters in its path. Throws an HttpError if there is no such route. */
+export function findRoute({ method, path }: RequestHead): { route: Route; ofPath: Record<string, string> } {
+  const allowed: string[] = [];
+  for (const [at, route] of routes.entries()) {
+    const match = patterns[at]!.exec(path);
+    if (match === null) continue;
+    allowed.push(...(route.method === "GET" ? ["GET", "HEAD"] : [route.method]));
+    if (allowed.includes(method)) return { route, ofPath: match.groups ?? {} };
+  }
+  if (allowed.length === 0)
+    throw new HttpError(404, "NoPath", `There is no path ${quoted(path)}; /openapi.json lists all paths`);
+  const list = allowed.join(", ");
+  const error = new HttpError(405, "NoMethod", `Cannot ${method} ${quoted(path)}: wanted one of ${list}`);
+  error.headers["Allow"] = list;
+  throw error;
+}

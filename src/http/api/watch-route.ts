@@ -1,0 +1,136 @@
+/**
+ * A watch as server-sent events. The id of an event says what the client has received with it:
+ *
+ *     id := revision               all changes up to and including this revision
+ *         | revision "." count     all earlier revisions, and the first `count` changes of this one
+ *
+ * Example: three changes at revision 7 have the ids 7.1, 7.2 and 7. All members keep the changes in the same order, so an
+ * id is valid on each of them.
+ */
+import type { Watch, WatchUpdate } from "../../client/kv-client.ts";
+import { eventJson } from "../../client/record-json.ts";
+import type { Timer } from "../../env/clock.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { badRequest, HttpError, httpErrorOf, quoted } from "../http-error.ts";
+import { callMsMax, keepAliveEveryMs } from "../http-limits.ts";
+import type { HttpResponse } from "../wire/response.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+export const watchRoute: Route = {
+  method: "GET",
+  path: "/v1/watch",
+  name: "watch",
+  summary: "Receive the changes of a key, a prefix or a range as server-sent events",
+  query: ["key", "prefix", "start", "end", "from", "previous", "encoding"],
+  headers: ["Last-Event-ID"],
+  responses: { 200: "text/event-stream" },
+  counts: "event streams",
+  answer: (call) => new EventStream(call).start(),
+};
+
+/** Streams with the same keys get the same updates from their client, so each change is encoded only once. */
+const encoded = new WeakMap<WatchUpdate, Bytes[]>();
+
+class EventStream {
+  readonly #call: ApiCall;
+  readonly #watch: Watch;
+  /** How many changes of the first revision the client has received on an earlier stream. */
+  readonly #received: number;
+  #keepAlive: Timer | undefined;
+  #patience: Timer | undefined;
+  #failure: HttpError | undefined;
+
+  constructor(call: ApiCall) {
+    const { client, given, headers, exchange } = call;
+    const { received, ...position } = positionOf(headers.get("last-event-id") ?? "");
+    this.#call = call;
+    this.#received = received;
+    try {
+      const onDelay = (reason: string | undefined) => this.#delayed(reason);
+      this.#watch = client.watch({ ...given, ...position, signal: exchange.signal, onDelay });
+    } catch (error) {
+      throw error instanceof TypeError ? new HttpError(400, "BadRequest", error.message) : error;
+    }
+    exchange.defer(() => {
+      this.#watch.close();
+      this.#keepAlive?.cancel();
+      this.#patience?.cancel();
+    });
+  }
+
+  async start(): Promise<HttpResponse> {
+    const before = await this.#watch.started;
+    this.#askForProgressLater();
+    // X-Accel-Buffering tells nginx to pass each event on at once.
+    const headers = { "Content-Type": "text/event-stream", "X-Accel-Buffering": "no" };
+    return { status: 200, headers, body: (write) => this.#send(before, write) };
+  }
+
+  async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
+    const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
+    // An id must not go back, even if this server is behind the one that the client has used before.
+    const progress = (revision: number) =>
+      toUtf8(
+        `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,
+      );
+    try {
+      await write(progress(before));
+      for await (const update of this.#watch) {
+        const { revision, events } = update;
+        if (events.length === 0) await write(progress(Math.max(before, revision)));
+        this.#call.exchange.hold(sizeOf(update));
+        for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++)
+          await write(await this.#call.turns.run(() => encode(update, at)));
+        this.#call.exchange.hold(0);
+      }
+    } catch (error) {
+      this.#failure = httpErrorOf(error);
+    }
+    await write(toUtf8(`event: failure\ndata: ${JSON.stringify(this.#failure?.json)}\n\n`));
+  }
+
+  #askForProgressLater(): void {
+    this.#keepAlive = this.#call.host.env.clock.after(keepAliveEveryMs, () => {
+      this.#watch.requestProgress();
+      this.#askForProgressLater();
+    });
+  }
+
+  /** Ends the stream when this server is cut off for long. The client would take the silence for a lack of changes. */
+  #delayed(reason: string | undefined): void {
+    if (reason === undefined) {
+      this.#patience?.cancel();
+      this.#patience = undefined;
+      return;
+    }
+    this.#patience ??= this.#call.host.env.clock.after(callMsMax, () => {
+      const text = `Cannot go on with the watch: ${reason}; connect again with Last-Event-ID, to any server`;
+      this.#failure = new HttpError(503, "Unreachable", text, "not-done");
+      this.#watch.close();
+    });
+  }
+}
+
+function positionOf(id: string): { readonly from?: number; readonly received: number } {
+  if (id === "") return { received: 0 };
+  const [, revision, count] = /^(\d{1,15})(?:\.([1-9]\d{0,8}))?$/.exec(id) ?? [];
+  if (revision === undefined)
+    throw badRequest(`Last-Event-ID is ${quoted(id)}, must be an id such as 7 or 7.2`);
+  return { from: Number(revision) + (count === undefined ? 1 : 0), received: Number(count ?? 0) };
+}
+
+function sizeOf({ events }: WatchUpdate): number {
+  let bytes = 0;
+  for (const { key, record, previous } of events)
+    bytes += key.length + (record?.value.length ?? 0) + (previous?.value.length ?? 0);
+  return bytes;
+}
+
+function encode(update: WatchUpdate, at: number): Bytes {
+  const { revision, events } = update;
+  const all = encoded.get(update) ?? [];
+  encoded.set(update, all);
+  const id = at === events.length - 1 ? revision : `${revision}.${at + 1}`;
+  all[at] ??= toUtf8(`id: ${id}\ndata: ${JSON.stringify(eventJson(events[at]!))}\n\n`);
+  return all[at];
+}

@@ -1,0 +1,65 @@
+import { KVError, type Outcome } from "../client/kv-error.ts";
+import type { Status } from "../kv/result-status.ts";
+import { type HttpResponse, jsonResponse } from "./wire/response.ts";
+
+/** A request has failed. The client gets `status`, and the other fields as JSON. */
+export class HttpError extends Error {
+  readonly status: number;
+  readonly code: string;
+  readonly outcome: Outcome;
+  readonly headers: Record<string, string> = {};
+  /** Only with the code `ErrCompacted`. */
+  oldestRevision: number | undefined;
+
+  constructor(status: number, code: string, message: string, outcome: Outcome = "refused") {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.outcome = outcome;
+    if (status === 503) this.headers["Retry-After"] = "1";
+  }
+
+  get json(): object {
+    const { code, message, outcome, oldestRevision } = this;
+    return { error: { code, message, outcome, oldestRevision } };
+  }
+
+  get response(): HttpResponse {
+    return jsonResponse(this.json, this.status, this.headers);
+  }
+}
+
+export function badRequest(problem: string): HttpError {
+  return new HttpError(400, "BadRequest", `Cannot read the request: ${problem}`);
+}
+
+export function busy(problem: string): HttpError {
+  return new HttpError(503, "ErrBusy", `Cannot answer now: ${problem}; try again later`, "not-done");
+}
+
+/** Quotes the beginning of a text from a request, for an error message. */
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}
+
+/** The failures that have an HTTP status of their own. Any other final failure is a conflict with the data: 409. */
+const statusByCode = new Map<string, number>([
+  ["NoKeyValue", 400],
+  ["ErrCompacted", 410],
+  ["ErrTooLarge", 413],
+  ["ErrTooMuch", 413],
+  ["ErrBusy", 503],
+  ["ErrLevelDB", 503],
+  ["ErrSnapshot", 503],
+  ["ErrResultGone", 504],
+] satisfies [Status, number][]);
+
+/** Converts an expected failure into an HttpError. Only a 504 may have changed data. Rethrows any other error. */
+export function httpErrorOf(error: unknown): HttpError {
+  if (error instanceof HttpError) return error;
+  if (!(error instanceof KVError)) throw error;
+  const { code, message, outcome, oldestRevision } = error;
+  const status =
+    outcome === "unknown" ? 504 : (statusByCode.get(code) ?? (outcome === "not-done" ? 503 : 409));
+  return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision });
+}

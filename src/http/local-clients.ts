@@ -1,0 +1,76 @@
+import { clientEndsOf, KVClient } from "../client/kv-client.ts";
+import type { Timer } from "../env/clock.ts";
+import { busy } from "./http-error.ts";
+import type { HttpHost } from "./http-host.ts";
+import { callMsMax, clientIdleMsMax, clientsMax } from "./http-limits.ts";
+import { localDialer } from "./local-dialer.ts";
+import type { Exchange } from "./wire/exchange.ts";
+
+interface Kept {
+  readonly client: KVClient;
+  /** The number of requests that use the client now. */
+  requests: number;
+  usedAtMs: number;
+}
+
+/** The clients through which HTTP requests reach this server. Requests with the same credentials share one client. */
+export class LocalClients {
+  readonly #host: HttpHost;
+  readonly #kept = new Map<string, Kept>();
+  #sweep: Timer | undefined;
+
+  constructor(host: HttpHost) {
+    this.#host = host;
+    this.#closeIdle();
+  }
+
+  /** Returns a client that stays open until the exchange ends. Throws an HttpError if too many clients are in use. */
+  of(exchange: Exchange): KVClient {
+    const name = "";
+    const kept = this.#kept.get(name) ?? this.#open(name, exchange);
+    kept.requests++;
+    exchange.defer(() => {
+      kept.requests--;
+      kept.usedAtMs = this.#host.env.clock.monotonicMs();
+    });
+    return kept.client;
+  }
+
+  close(): void {
+    this.#sweep?.cancel();
+    for (const name of this.#kept.keys()) this.#close(name);
+  }
+
+  #open(name: string, { socket }: Exchange): Kept {
+    if (this.#kept.size >= clientsMax) this.#makeRoom();
+    const { clock } = this.#host.env;
+    const env = { clock, net: localDialer(clock, socket, this.#host.accept) };
+    const client = new KVClient(clientEndsOf([this.#host.address], env), {
+      env,
+      timeoutMs: callMsMax,
+      pinned: true,
+    });
+    const kept = { client, requests: 0, usedAtMs: 0 };
+    this.#kept.set(name, kept);
+    return kept;
+  }
+
+  #makeRoom(): void {
+    const unused = [...this.#kept].filter(([, { requests }]) => requests === 0);
+    const [oldest] = unused.sort(([, a], [, b]) => a.usedAtMs - b.usedAtMs);
+    if (oldest === undefined) throw busy(`requests with ${clientsMax} different credentials are under way`);
+    this.#close(oldest[0]);
+  }
+
+  #close(name: string): void {
+    void this.#kept.get(name)?.client.close();
+    this.#kept.delete(name);
+  }
+
+  #closeIdle(): void {
+    const { clock } = this.#host.env;
+    for (const [name, { requests, usedAtMs }] of this.#kept)
+      if (requests === 0 && clock.monotonicMs() - usedAtMs >= clientIdleMsMax) this.#close(name);
+    this.#sweep = clock.after(clientIdleMsMax, () => this.#closeIdle());
+  }
+}

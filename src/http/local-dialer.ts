@@ -1,0 +1,110 @@
+import type { Clock } from "../env/clock.ts";
+import type { Dialer, Socket, SocketHandler } from "../env/net.ts";
+import type { Bytes } from "../lib/bytes.ts";
+
+/** A local socket accepts at most this many bytes that the other side has not read. So one turn moves no more. */
+const windowBytes = 256 * 1024;
+
+/** The HTTP client for which a local connection acts. The server sees these fields as if that client had connected. */
+export type Origin = Pick<Socket, "remote">;
+
+/** Returns a Dialer whose connections all lead to `accept` in this process. They need no descriptor and no TLS. */
+export function localDialer(clock: Clock, origin: Origin, accept: (socket: Socket) => SocketHandler): Dialer {
+  return {
+    connect(_host, _port, opened) {
+      let isCancelled = false;
+      clock.soon(() => {
+        if (isCancelled) return;
+        const dialled = new LocalSocket(clock, { remote: "this server" });
+        const accepted = new LocalSocket(clock, origin, dialled);
+        accepted.handler = accept(accepted);
+        dialled.handler = opened(dialled);
+      });
+      return {
+        cancel() {
+          isCancelled = true;
+        },
+      };
+    },
+  };
+}
+
+class LocalSocket implements Socket {
+  readonly remote: string;
+  handler: SocketHandler | undefined;
+  readonly #clock: Clock;
+  #other: LocalSocket = this;
+  #unread: Bytes[] = [];
+  #unreadBytes = 0;
+  #isPaused = false;
+  #isShutDown = false;
+  #hasReadEnd = false;
+  #isTerminated = false;
+  #needsDrain = false;
+  #isScheduled = false;
+
+  constructor(clock: Clock, origin: Origin, other?: LocalSocket) {
+    this.#clock = clock;
+    this.remote = origin.remote;
+    if (other !== undefined) [this.#other, other.#other] = [other, this];
+  }
+
+  write(bytes: Bytes, from = 0, to = bytes.length): number {
+    const other = this.#other;
+    if (this.#isTerminated || this.#isShutDown) return -1;
+    const count = Math.min(to - from, windowBytes - other.#unreadBytes);
+    if (count > 0) other.#unread.push(new Uint8Array(bytes.subarray(from, from + count)));
+    other.#unreadBytes += count;
+    this.#needsDrain ||= count < to - from;
+    other.#schedule();
+    return count;
+  }
+
+  shutdown(): void {
+    this.#isShutDown = true;
+    this.#schedule();
+    this.#other.#schedule();
+  }
+
+  pause(): void {
+    this.#isPaused = true;
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#schedule();
+  }
+
+  terminate(): void {
+    this.#isTerminated = this.#other.#isTerminated = true;
+    this.shutdown();
+  }
+
+  #schedule(): void {
+    if (!this.#isScheduled) this.#clock.soon(() => this.#deliver());
+    this.#isScheduled = true;
+  }
+
+  #deliver(): void {
+    this.#isScheduled = false;
+    if (!this.#isPaused) this.#read();
+    if (!this.#isTerminated && !(this.#isShutDown && this.#hasReadEnd)) return;
+    const { handler } = this;
+    this.handler = undefined;
+    handler?.closed("the connection was closed");
+  }
+
+  #read(): void {
+    const other = this.#other;
+    this.#unreadBytes = 0;
+    for (const bytes of this.#unread.splice(0)) if (!this.#isTerminated) this.handler?.data(bytes);
+    if (this.#isTerminated || this.#hasReadEnd) return;
+    if (other.#isShutDown) {
+      this.#hasReadEnd = true;
+      if (!this.#isShutDown) this.handler?.ended();
+    } else if (other.#needsDrain) {
+      other.#needsDrain = false;
+      other.handler?.drain();
+    }
+  }
+}

@@ -1,0 +1,163 @@
+import type { Clock } from "../../env/clock.ts";
+import type { Socket } from "../../env/net.ts";
+import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { badRequest, HttpError } from "../http-error.ts";
+import { bufferedBytesMax, headBytesMax, progressBytesMin, receiveMsMax } from "../http-limits.ts";
+import { ByteQueue } from "./byte-queue.ts";
+import { parseChunkSize, parseRequestHead, type RequestHead } from "./request-head.ts";
+import { type HttpResponse, responseHead } from "./response.ts";
+import type { SocketStream } from "./socket-stream.ts";
+import type { TurnBudget } from "./turn-budget.ts";
+
+/** The maximum length of the line before a chunk, in bytes. Clients send only a few digits. */
+const chunkLineBytesMax = 256;
+const lineEnd = toUtf8("\r\n");
+
+/** One request and its response. Its methods reject with an HttpError for bad input, or with ClientGone. */
+export class Exchange {
+  readonly #stream: SocketStream;
+  readonly #clock: Clock;
+  readonly #turns: TurnBudget;
+  readonly #cleanups = new DisposableStack();
+  #head: RequestHead | undefined;
+  #deadlineMs: number;
+  /** Whether the whole request was read. If not, nobody knows where the next request begins. */
+  #isRead = false;
+
+  constructor(stream: SocketStream, clock: Clock, turns: TurnBudget) {
+    this.#stream = stream;
+    this.#clock = clock;
+    this.#turns = turns;
+    this.#deadlineMs = clock.monotonicMs() + receiveMsMax;
+  }
+
+  get socket(): Socket {
+    return this.#stream.socket;
+  }
+
+  /** Aborted when the client has left. A client that has only ended its own side counts as gone, too. */
+  get signal(): AbortSignal {
+    return this.#stream.signal;
+  }
+
+  /** Whether the connection must end after the response. */
+  get isLast(): boolean {
+    return !this.#isRead || this.#head!.isLast;
+  }
+
+  /** Runs `cleanup` when the response is sent or the client is gone. */
+  defer(cleanup: () => void): void {
+    this.#cleanups.defer(cleanup);
+  }
+
+  /** Sets how many bytes this request holds in memory. They count towards the limit of all connections. */
+  hold(bytes: number): void {
+    this.#stream.hold(bytes);
+  }
+
+  [Symbol.dispose](): void {
+    this.#cleanups.dispose();
+  }
+
+  async readHead(): Promise<RequestHead> {
+    if (this.#stream.input.length === 0) await this.#stream.more(this.#deadlineMs);
+    // A client of TLS or of the native protocol would never send the end of a head.
+    if (!/^(\r\n?)?[A-Z]*( |$)/.test(this.#stream.input.view.toString("latin1", 0, 16)))
+      throw badRequest(
+        "this port speaks HTTP; check the port, and whether the URL must begin with http or https",
+      );
+    const text = await this.#readUntil("\r\n\r\n", headBytesMax);
+    if (text === undefined)
+      throw new HttpError(
+        431,
+        "ErrTooLarge",
+        `Cannot read the request: its head has more than ${headBytesMax} bytes`,
+      );
+    this.#head = await this.#turns.run(() => parseRequestHead(text));
+    this.#isRead = this.#head.bodyBytes === 0;
+    return this.#head;
+  }
+
+  /** Reads the body. A request that is refused before this call costs no memory for its body. */
+  async readBody(bytesMax: number): Promise<Bytes> {
+    const { bodyBytes, headers, isOld } = this.#head!;
+    const body = new ByteQueue();
+    const checkRoom = (bytes: number) => {
+      if (body.length + bytes > bytesMax)
+        throw new HttpError(
+          413,
+          "ErrTooLarge",
+          `Cannot read the request: its body has more than ${bytesMax} bytes`,
+        );
+    };
+    if (bodyBytes !== "chunked") checkRoom(bodyBytes);
+    if (!isOld && headers.get("expect")?.toLowerCase() === "100-continue")
+      this.#stream.write(toUtf8("HTTP/1.1 100 Continue\r\n\r\n"));
+    this.#deadlineMs = this.#clock.monotonicMs() + receiveMsMax;
+    if (bodyBytes === "chunked") await this.#readChunks(body, checkRoom);
+    else await this.#readInto(body, bodyBytes);
+    this.#isRead = true;
+    return body.view;
+  }
+
+  async respond(response: HttpResponse): Promise<void> {
+    const stream = this.#stream;
+    const body = typeof response.body === "string" ? toUtf8(response.body) : response.body;
+    const isChunked =
+      typeof body === "function" && !this.#head!.isOld && !("Content-Length" in response.headers);
+    const framing =
+      (typeof body === "function" || response.status === 304 ? "" : `Content-Length: ${body.length}\r\n`) +
+      (isChunked ? "Transfer-Encoding: chunked\r\n" : "") +
+      (this.isLast ? "Connection: close\r\n" : "");
+    stream.hold(0);
+    stream.write(toUtf8(responseHead(response, framing)));
+    if (this.#head?.method === "HEAD") return stream.sent(0);
+    if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
+    else stream.write(body);
+    if (isChunked) stream.write(toUtf8("0\r\n\r\n"));
+    return stream.sent(0);
+  }
+
+  #writePart(bytes: Bytes, isChunked: boolean): Promise<void> {
+    // An empty chunk would end the body.
+    const isFramed = isChunked && bytes.length > 0;
+    if (isFramed) this.#stream.write(toUtf8(`${bytes.length.toString(16)}\r\n`));
+    this.#stream.write(bytes);
+    if (isFramed) this.#stream.write(lineEnd);
+    return this.#stream.sent(bufferedBytesMax);
+  }
+
+  async #readChunks(body: ByteQueue, checkRoom: (bytes: number) => void): Promise<void> {
+    for (let size = -1; size !== 0; ) {
+      const line = await this.#readUntil("\r\n", chunkLineBytesMax);
+      size = await this.#turns.run(() => parseChunkSize(line ?? "a line without an end"));
+      checkRoom(size);
+      await this.#readInto(body, size);
+      if ((await this.#readUntil("\r\n", 0)) === undefined)
+        throw badRequest("a chunk is longer than its size, or headers follow the last chunk");
+    }
+  }
+
+  async #readInto(body: ByteQueue, bytes: number): Promise<void> {
+    const { input } = this.#stream;
+    for (const goal = body.length + bytes; body.length < goal; ) {
+      if (input.length === 0) await this.#stream.more(this.#deadlineMs);
+      const steps = Math.floor(body.length / progressBytesMin);
+      body.push(input.take(goal - body.length));
+      this.hold(body.heldBytes);
+      if (body.length >= (steps + 1) * progressBytesMin)
+        this.#deadlineMs = this.#clock.monotonicMs() + receiveMsMax;
+    }
+  }
+
+  /** Reads up to `end`, and returns the text before it. Returns undefined if that text has more than `bytesMax` bytes. */
+  async #readUntil(end: string, bytesMax: number): Promise<string | undefined> {
+    const { input } = this.#stream;
+    for (let from = 0; ; await this.#stream.more(this.#deadlineMs)) {
+      const at = input.view.indexOf(end, from, "latin1");
+      if (at >= 0 && at <= bytesMax) return input.take(at + end.length).toString("latin1", 0, at);
+      if (input.length >= bytesMax + end.length) return undefined;
+      from = Math.max(0, input.length - end.length);
+    }
+  }
+}

@@ -1,0 +1,119 @@
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { Acceptor, Net, Socket } from "../../env/net.ts";
+import type { Address } from "../../lib/address.ts";
+import { HeldBytes } from "../../rpc/held-bytes.ts";
+import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
+import { HttpError } from "../http-error.ts";
+import { idleMsMax, sweepEveryMs } from "../http-limits.ts";
+import { Exchange } from "./exchange.ts";
+import type { RequestHead } from "./request-head.ts";
+import type { HttpResponse } from "./response.ts";
+import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
+import type { TurnBudget } from "./turn-budget.ts";
+
+export interface HttpListenerOptions {
+  readonly env: { readonly clock: Clock; readonly net: Net };
+  readonly address: Address;
+  readonly turns: TurnBudget;
+  readonly connectionsMax: number;
+  /** The memory for the requests and responses of all connections together. */
+  readonly bytesMax: number;
+  readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
+  readonly log: (level: "error" | "warn", line: string) => void;
+}
+
+/** Serves HTTP/1.1 on a port, one request of a connection at a time. The constructor throws the errors of `Net.listen`. */
+export class HttpListener implements StreamOwner {
+  readonly clock: Clock;
+  readonly held: HeldBytes;
+  readonly #options: HttpListenerOptions;
+  readonly #acceptor: Acceptor;
+  readonly #streams = new Set<SocketStream>();
+  readonly #warnings: RateLimitedLog;
+  readonly #bugs: RateLimitedLog;
+  #sweep: Timer | undefined;
+
+  constructor(options: HttpListenerOptions) {
+    const { env, address, bytesMax, log } = options;
+    this.#options = options;
+    this.clock = env.clock;
+    this.held = new HeldBytes("HTTP connections", bytesMax);
+    this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
+    this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
+    this.#acceptor = env.net.listen(address.host, address.port, (socket) => this.#accept(socket));
+    this.#closeOverdue();
+  }
+
+  get port(): number {
+    return this.#acceptor.port;
+  }
+
+  close(): void {
+    this.#acceptor.close();
+    this.#sweep?.cancel();
+    for (const stream of this.#streams) stream.terminate();
+  }
+
+  gone(stream: SocketStream, problem: string | undefined): void {
+    this.#streams.delete(stream);
+    if (problem !== undefined)
+      this.#warnings.tell(`Closed the HTTP connection from ${stream.socket.remote}: ${problem}`, problem);
+  }
+
+  #accept(socket: Socket): SocketStream {
+    const stream = new SocketStream(socket, this);
+    this.#streams.add(stream);
+    this.#serve(stream).catch((error: unknown) => {
+      if (!(error instanceof ClientGone)) this.#logBug(error);
+      stream.terminate();
+    });
+    if (this.#streams.size > this.#options.connectionsMax) this.#makeRoom(stream);
+    return stream;
+  }
+
+  /** Closes the connection whose client has been silent for the longest time, so that idle strangers lock nobody out. */
+  #makeRoom(newest: SocketStream): void {
+    let quietest = newest;
+    for (const stream of this.#streams) if (stream.waitsSinceMs < quietest.waitsSinceMs) quietest = stream;
+    quietest.terminate({ text: `${this.#options.connectionsMax} connections are open, which is the most` });
+  }
+
+  async #serve(stream: SocketStream): Promise<void> {
+    while (await this.#exchange(stream)) {
+      if (stream.input.length > 0) continue;
+      // After the client's end, `finish` closes in order. `terminate` could destroy the last response.
+      await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
+    }
+    await stream.finish();
+  }
+
+  /** Answers one request. Returns whether another one may follow. */
+  async #exchange(stream: SocketStream): Promise<boolean> {
+    using exchange = new Exchange(stream, this.clock, this.#options.turns);
+    await exchange.respond(await this.#responseOf(exchange));
+    return !exchange.isLast;
+  }
+
+  async #responseOf(exchange: Exchange): Promise<HttpResponse> {
+    try {
+      return await this.#options.answer(await exchange.readHead(), exchange);
+    } catch (error) {
+      if (error instanceof HttpError) return error.response;
+      if (error instanceof ClientGone) throw error;
+      // This room holds no replicated state, so a bug here need not stop the server.
+      this.#logBug(error);
+      return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
+        .response;
+    }
+  }
+
+  #logBug(error: unknown): void {
+    this.#bugs.tell(`Cannot answer an HTTP request: ${error instanceof Error ? error.stack : error}`);
+  }
+
+  #closeOverdue(): void {
+    const nowMs = this.clock.monotonicMs();
+    for (const stream of this.#streams) if (stream.deadlineMs <= nowMs) stream.terminate();
+    this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * The head of an HTTP/1 request (RFC 9112). Every form that a proxy could read in another way is refused.
+ *
+ *     head   := method " " target " HTTP/1." ("0" | "1") CRLF (header CRLF)* CRLF
+ *     header := name ":" blanks value blanks
+ *
+ * Example: "GET /v1/kv/a HTTP/1.1\r\nHost: db1\r\n\r\n". Each character of the texts here stands for one byte.
+ */
+import { badRequest, HttpError, quoted } from "../http-error.ts";
+import { headersMax } from "../http-limits.ts";
+
+export interface RequestHead {
+  readonly method: string;
+  /** The path as it was sent. Escapes, `//` and `..` stay, because they may belong to a key. */
+  readonly path: string;
+  /** The text after `?`. */
+  readonly query: string;
+  /** By names in lower case. The values of a repeated header are joined with commas. */
+  readonly headers: ReadonlyMap<string, string>;
+  readonly bodyBytes: number | "chunked";
+  /** Whether the client speaks HTTP/1.0, which has no chunks. */
+  readonly isOld: boolean;
+  /** Whether the connection ends after the response. */
+  readonly isLast: boolean;
+}
+
+const requestLine = /^([A-Z]{1,20}) (\/[!-~\x80-\xff]*) HTTP\/1\.([01])$/;
+const headerLine = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
+const singleHeaders = ["host", "authorization", "content-length", "transfer-encoding"];
+
+/** Parses a head without its last two line ends. Throws an HttpError. */
+export function parseRequestHead(text: string): RequestHead {
+  // Some clients send an empty line after a body.
+  const [first = "", ...lines] = text.replace(/^\r\n/, "").split("\r\n", headersMax + 2);
+  const [, method, target, minor] = requestLine.exec(first) ?? [];
+  if (method === undefined || target === undefined)
+    throw badRequest(`found ${quoted(first)}, wanted a line such as "GET /version HTTP/1.1"`);
+  const headers = parseHeaders(lines);
+  const isOld = minor === "0";
+  if (!isOld && !headers.has("host")) throw badRequest("the header Host is missing");
+  const mark = target.includes("?") ? target.indexOf("?") : target.length;
+  return {
+    method,
+    path: target.slice(0, mark),
+    query: target.slice(mark + 1),
+    headers,
+    bodyBytes: bodyBytesOf(headers, isOld),
+    isOld,
+    isLast: isOld || /\bclose\b/i.test(headers.get("connection") ?? ""),
+  };
+}
+
+function parseHeaders(lines: readonly string[]): Map<string, string> {
+  if (lines.length > headersMax)
+    throw new HttpError(
+      431,
+      "ErrTooLarge",
+      `Cannot read the request: it has more than ${headersMax} headers`,
+    );
+  const headers = new Map<string, string>();
+  for (const [at, line] of lines.entries()) {
+    const match = headerLine.exec(line);
+    // The message does not quote the line, which may hold a password.
+    if (match === null) throw badRequest(`header ${at + 1} does not have the form "Name: value"`);
+    const [name, value] = [match[1]!.toLowerCase(), withoutBlanks(match[2]!)];
+    const earlier = headers.get(name);
+    if (earlier !== undefined && singleHeaders.includes(name))
+      throw badRequest(`the header ${name} is there twice`);
+    headers.set(name, earlier === undefined ? value : `${earlier}, ${value}`);
+  }
+  return headers;
+}
+
+/** Unlike `trim`, keeps the byte A0, which is no blank in HTTP. */
+function withoutBlanks(text: string): string {
+  return text.includes("\xa0") ? text : text.trim();
+}
+
+function bodyBytesOf(headers: ReadonlyMap<string, string>, isOld: boolean): number | "chunked" {
+  const [length, coding] = [headers.get("content-length"), headers.get("transfer-encoding")];
+  if (coding === undefined) {
+    if (length === undefined || /^\d{1,15}$/.test(length)) return Number(length ?? 0);
+    throw badRequest(`Content-Length is ${quoted(length)}, must be a whole number`);
+  }
+  if (coding.toLowerCase() === "chunked" && length === undefined && !isOld) return "chunked";
+  throw badRequest('Transfer-Encoding must be "chunked", with HTTP/1.1 and without Content-Length');
+}
+
+/** Parses the line before a chunk of a body, such as "1f", and returns the size of the chunk. Throws an HttpError. */
+export function parseChunkSize(line: string): number {
+  const [, digits] = /^([0-9a-f]{1,8})(?:;[\t -~]*)?$/i.exec(line) ?? [];
+  if (digits === undefined) throw badRequest(`found ${quoted(line)}, wanted the size of a chunk`);
+  return Number.parseInt(digits, 16);
+}

@@ -1,0 +1,61 @@
+import type { Bytes } from "../../lib/bytes.ts";
+
+export type HeaderFields = Readonly<Record<string, string>>;
+
+export interface HttpResponse {
+  readonly status: number;
+  /** The values must not come from a request or from stored data: nothing escapes them. */
+  readonly headers: HeaderFields;
+  readonly body: string | Bytes | BodyStream;
+}
+
+/**
+ * Produces a long body. `write` resolves when the client is ready for more, and rejects when the client is gone. If the
+ * stream rejects, the connection breaks, so that the client sees that the body is incomplete.
+ */
+export type BodyStream = (write: (bytes: Bytes) => Promise<void>) => Promise<void>;
+
+export function jsonResponse(json: unknown, status = 200, headers: HeaderFields = {}): HttpResponse {
+  return {
+    status,
+    headers: { "Content-Type": "application/json", ...headers },
+    body: `${JSON.stringify(json)}\n`,
+  };
+}
+
+export const reasonPhrases: Readonly<Record<number, string>> = {
+  200: "OK",
+  201: "Created",
+  304: "Not Modified",
+  400: "Bad Request",
+  401: "Unauthorized",
+  403: "Forbidden",
+  404: "Not Found",
+  405: "Method Not Allowed",
+  409: "Conflict",
+  410: "Gone",
+  412: "Precondition Failed",
+  413: "Content Too Large",
+  429: "Too Many Requests",
+  431: "Request Header Fields Too Large",
+  500: "Internal Server Error",
+  503: "Service Unavailable",
+  504: "Gateway Timeout",
+  507: "Insufficient Storage",
+};
+
+/** With these headers, a browser does not store a response, run it, or give it to another site. */
+const safeDefaults = Object.entries({
+  "Cache-Control": "no-store",
+  "X-Content-Type-Options": "nosniff",
+  "Content-Security-Policy": "default-src 'none'; sandbox",
+  "Cross-Origin-Resource-Policy": "same-origin",
+});
+
+/** Returns the status line and the headers. `framing` has complete lines that say where the body ends. */
+export function responseHead({ status, headers }: HttpResponse, framing: string): string {
+  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\n`;
+  for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
+  for (const [name, value] of safeDefaults) if (!(name in headers)) head += `${name}: ${value}\r\n`;
+  return `${head}${framing}\r\n`;
+}
