@@ -10,6 +10,7 @@
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from "../lib/codec.ts";
+import { readSessionName } from "./session-name.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
 /** Identifies the user who sent a command, and the version of the permissions against which the leader checked it. */
@@ -101,7 +102,7 @@ export function decodeTypeNumber(reader: ByteReader): number {
 }
 
 function decodeSession(reader: ByteReader): SessionStamp | undefined {
-  const name = reader.text(sessionNameBytesMax);
+  const name = readSessionName(reader);
   if (name === "") return undefined;
   const stamp = {
     name,
@@ -136,9 +137,6 @@ function checkStamp(sequence: number, acknowledged: number): void {
 }
 
 function writeNumber(target: Bytes, offset: number, bytes: number, value: number): void {
-  let rest = value;
-  for (let at = offset; at < offset + bytes; at++) {
-    target[at] = rest % 256;
-    rest = Math.floor(rest / 256);
-  }
+  const high = Math.floor(value / 0x1_0000_0000);
+  for (let at = 0; at < bytes; at++) target[offset + at] = (at < 4 ? value : high) >>> (8 * (at & 3));
 }

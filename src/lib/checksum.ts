@@ -12,25 +12,32 @@ export function crc32(bytes: Bytes, seed = 0): number {
   return bytes.length === 0 ? seed : fastestCrc32(bytes, seed);
 }
 
+/** Like `crc32`, for bytes[start, end). */
+export function crc32Between(bytes: Bytes, start: number, end: number, seed: number): number {
+  return end - start > shortBytesMax ? fastestCrc32(bytes.subarray(start, end), seed) : portableCrc32(bytes, seed, start, end);
+}
+
+/** Up to this many bytes, JavaScript is faster than the native function, which needs a view (`subarray`) of the range. */
+const shortBytesMax = 96;
+
 /**
  * The runtime's native CRC-32, or a JavaScript fallback before Node.js 20.16. On Bun it avoids node:zlib, because loading
  * that module slows down startup.
  */
 const fastestCrc32: (bytes: Bytes, seed: number) => number =
   typeof Bun === "undefined"
-    ? (process.getBuiltinModule?.("node:zlib").crc32 ?? portableCrc32())
+    ? (process.getBuiltinModule?.("node:zlib").crc32 ?? portableCrc32)
     : Bun.hash.crc32;
 
-/** Returns a function that calculates the same checksum as `crc32` in JavaScript. */
-export function portableCrc32(): (bytes: Bytes, seed: number) => number {
-  const table = Int32Array.from({ length: 256 }, (_, byte) => {
-    let rest = byte;
-    for (let bit = 0; bit < 8; bit++) rest = (rest >>> 1) ^ (rest & 1 ? 0xedb88320 : 0);
-    return rest;
-  });
-  return (bytes, seed) => {
-    let rest = ~seed;
-    for (let at = 0; at < bytes.length; at++) rest = (rest >>> 8) ^ table[(rest ^ bytes[at]!) & 0xff]!;
-    return ~rest >>> 0;
-  };
+const table = new Int32Array(256).map((_, byte) => {
+  let rest = byte;
+  for (let bit = 0; bit < 8; bit++) rest = (rest >>> 1) ^ (rest & 1 ? 0xedb88320 : 0);
+  return rest;
+});
+
+/** Calculates the same checksum as `crc32` in JavaScript. */
+export function portableCrc32(bytes: Bytes, seed: number, start = 0, end = bytes.length): number {
+  let rest = ~seed;
+  for (let at = start; at < end; at++) rest = (rest >>> 8) ^ table[(rest ^ bytes[at]!) & 0xff]!;
+  return ~rest >>> 0;
 }

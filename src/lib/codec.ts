@@ -13,7 +13,7 @@
  * Each format that uses this encoding has its own version number.
  */
 import { assert } from "./assert.ts";
-import { type Bytes, copyRange, emptyBytes, fromHex, toUtf8 } from "./bytes.ts";
+import { type Bytes, copyRange, emptyBytes, toUtf8 } from "./bytes.ts";
 
 /** Thrown for malformed or truncated input. Code that decodes bytes from the network or the disk must catch it. */
 export class DecodeError extends Error {
@@ -26,6 +26,7 @@ export class DecodeError extends Error {
  */
 const utf8Slice = Buffer.prototype.utf8Slice;
 const hexSlice = Buffer.prototype.hexSlice;
+const hexWrite = Buffer.prototype.hexWrite;
 const twoTo32 = 0x1_0000_0000;
 
 /** Appends values to a growing buffer. The result of `view()` is valid until the next append or `clear()`. */
@@ -156,9 +157,10 @@ export class ByteWriter {
   }
 
   id(id: string): void {
-    const bytes = fromHex(id);
-    assert(bytes?.length === 8, "an id is 16 hexadecimal digits");
-    this.raw(bytes);
+    this.#grow(8);
+    const count = hexWrite.call(this.#bytes as Buffer, id, this.#length, 8);
+    assert(count === 8 && id.length === 16, "an id is 16 hexadecimal digits");
+    this.#length += 8;
   }
 
   /** Appends `count` zeros and returns their offset. `setU32` can fill them in later. */
@@ -282,6 +284,14 @@ export class ByteReader {
     const length = this.#length(most);
     // Empty byte strings are common. Sharing one object for them saves allocating a view (0.1 microseconds each).
     return length === 0 ? emptyBytes : this.raw(length);
+  }
+
+  /** Like `bytes`, but returns a copy. For a short string, such as a key, this is faster than a view. */
+  copiedBytes(): Bytes {
+    const length = this.skip();
+    const copy = new Uint8Array(length);
+    copyRange(this.source, this.#offset - length, this.#offset, copy, 0);
+    return copy;
   }
 
   /** Skips a length-prefixed byte string and returns its length. Throws DecodeError if it is longer than `most`. */

@@ -68,6 +68,13 @@ export class Follower {
   }
 }
 
+/** Builds the message that carries `answer` back to the sender of `request`. */
+export function replyTo(request: AppendEntries | InstallSnapshot, answer: Answer): AppendEntriesReply {
+  const { from, to, term } = request;
+  const { accepted, index, hint } = answer;
+  return { kind: "append-entries-reply", from: to, to: from, term, accepted, index, hint };
+}
+
 /** Builds a successful AppendEntries reply, which says that this node's log matches the leader's up to `index`. */
 export function acceptance(index: Index, term: Term): Answer {
   return { accepted: true, index, hint: { index, term } };

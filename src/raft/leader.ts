@@ -120,9 +120,15 @@ export class Leader {
     if (to !== undefined) this.#sendTimeoutNow(to);
   }
 
-  /** Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a transfer. */
-  flush(): void {
-    for (const [id, progress] of this.#progress) this.#sendAppendEntries(id, progress);
+  /**
+   * Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a transfer.
+   *
+   * `isWriting` says that the leader's own log write is in flight. New entries then wait for the next write, and a
+   * follower that still owes an acknowledgement gets them in one message at that time.
+   */
+  flush(isWriting: boolean): void {
+    for (const [id, progress] of this.#progress)
+      if (!isWriting || progress.inFlightCount === 0) this.#sendAppendEntries(id, progress);
     // A membership change may have turned the heartbeat replies received so far into a quorum, so check again.
     this.#confirmReads();
     this.#beginReadRound();
@@ -130,15 +136,9 @@ export class Leader {
   }
 
   broadcastHeartbeat(): void {
-    const { id: from, term, log } = this.#options;
-    const context = this.#reads.context;
-    const held = Math.min(log.durable, log.commit);
-    for (const [to, { match }] of this.#progress) {
-      // Cap `commit` at what the follower has acknowledged (`match`). A follower that receives a `commit` beyond the end of
-      // its log concludes that its disk has lost entries. Send 0 until an entry of this term is committed, which proves that
-      // a quorum shares this leader's log.
-      const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
-      this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
+    for (const [to, progress] of this.#progress) {
+      progress.isAskedForReads = true;
+      this.#sendHeartbeat(to, progress);
     }
   }
 
@@ -163,8 +163,14 @@ export class Leader {
     this.#confirmReads();
   }
 
-  /** Advances each follower's retry timer, and cancels a leadership transfer that has timed out. */
+  /**
+   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If reads wait for their
+   * confirmation, asks the remaining followers too.
+   */
   tick(): void {
+    if (this.#reads.isUnderWay)
+      for (const [to, progress] of this.#progress)
+        if (progress.sentContext < this.#reads.context) this.#sendHeartbeat(to, progress);
     const { probeTicks, stuckTicks } = this.#options;
     for (const progress of this.#progress.values()) progress.tick(probeTicks, stuckTicks);
     if (this.#transfer !== undefined && ++this.#transfer.ticks >= stuckTicks) this.#transfer = undefined;
@@ -215,6 +221,20 @@ export class Leader {
 
   takeReads(): readonly ReadState[] {
     return this.#reads.take();
+  }
+
+  #sendHeartbeat(to: NodeId, progress: Progress): void {
+    const { id: from, term, log } = this.#options;
+    const { match } = progress;
+    const context = this.#reads.context;
+    const held = Math.min(log.durable, log.commit);
+    // Cap `commit` at what the follower has acknowledged (`match`). A follower that receives a `commit` beyond the end of
+    // its log concludes that its disk has lost entries. Send 0 until an entry of this term is committed, which proves that
+    // a quorum shares this leader's log.
+    const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
+    progress.sentContext = context;
+    progress.sentCommit = commit;
+    this.#options.send({ kind: "heartbeat", from, to, term, commit, context, held });
   }
 
   #sendAppendEntries(to: NodeId, progress: Progress): void {
@@ -294,7 +314,11 @@ export class Leader {
   #beginReadRound(): void {
     if (!this.#reads.hasWaiting || this.#reads.isUnderWay) return;
     this.#reads.begin(this.#options.log.commit);
-    this.broadcastHeartbeat();
+    for (const [to, progress] of this.#progress) {
+      // A follower that answers reads itself must apply the committed entries first, so it needs the new commit index.
+      const hasOldCommit = progress.sentCommit < Math.min(progress.match, this.#options.log.commit);
+      if (progress.isAskedForReads || hasOldCommit) this.#sendHeartbeat(to, progress);
+    }
     this.#confirmReads();
   }
 
@@ -305,6 +329,9 @@ export class Leader {
     const has = (voter: NodeId) =>
       voter === id || (this.#progress.get(voter)?.confirmedContext ?? 0) >= context;
     if (isQuorum(configuration(), has)) this.#reads.confirm();
+    if (this.#reads.isUnderWay) return;
+    for (const progress of this.#progress.values())
+      progress.isAskedForReads = progress.confirmedContext >= context;
   }
 }
 

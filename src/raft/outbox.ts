@@ -9,7 +9,10 @@ export class Outbox {
     this.#ready.push(message);
   }
 
+  /** Keeps `message` until log write `writeId` is durable. Of the acknowledgements for one write, only the last is kept. */
   hold(writeId: number, message: Message): void {
+    const last = this.#held.at(-1);
+    if (last?.writeId === writeId && supersedes(message, last.message)) this.#held.pop();
     this.#held.push({ writeId, message });
   }
 
@@ -26,8 +29,14 @@ export class Outbox {
 
   /** Call when log write `writeId` is durable. Removes and returns, in order, the messages that no longer have to wait. */
   release(writeId: number): readonly Message[] {
-    const released = this.#held.filter((held) => held.writeId <= writeId).map((held) => held.message);
-    if (released.length > 0) this.#held = this.#held.filter((held) => held.writeId > writeId);
+    const released: Message[] = [];
+    while (this.#held.length > 0 && this.#held[0]!.writeId <= writeId) released.push(this.#held.shift()!.message);
     return released;
   }
+}
+
+/** Whether both messages acknowledge entries to the same leader, and `later` covers all entries of `earlier`. */
+function supersedes(later: Message, earlier: Message): boolean {
+  if (later.kind !== "append-entries-reply" || earlier.kind !== "append-entries-reply") return false;
+  return later.accepted && later.term === earlier.term && later.index >= earlier.index;
 }

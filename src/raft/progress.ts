@@ -34,6 +34,14 @@ export class Progress {
    * The highest heartbeat number (`Heartbeat.context`) that this follower has echoed. Used to confirm linearizable reads.
    */
   confirmedContext = 0;
+  /** The heartbeat number and the commit index in the last heartbeat to this follower. */
+  sentContext = 0;
+  sentCommit: Index = 0;
+  /**
+   * Whether the leader asks this follower to confirm the next reads. True for the followers that formed the last quorum,
+   * and for all followers after a periodic heartbeat, so that the leader finds the fastest ones again.
+   */
+  isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */
   readonly #inFlight: { last: Index; bytes: number }[] = [];
   #inFlightBytes = 0;
@@ -84,7 +92,7 @@ export class Progress {
       this.#inFlightBytes -= this.#inFlight[freed]!.bytes;
       freed++;
     }
-    if (freed > 0) this.#inFlight.splice(0, freed);
+    for (; freed > 0; freed--) this.#inFlight.shift();
     const isNew = index > this.match;
     if (isNew) {
       this.match = index;

@@ -45,6 +45,13 @@ function isMajority(ids: readonly NodeId[], has: (id: NodeId) => boolean): boole
  */
 function majorityIndex(ids: readonly NodeId[], held: (id: NodeId) => Index): Index {
   if (ids.length === 0) return Number.POSITIVE_INFINITY;
-  const descending = ids.map(held).sort((a, b) => b - a);
-  return descending[Math.floor(ids.length / 2)]!;
+  let best = Number.NEGATIVE_INFINITY;
+  for (const id of ids) {
+    const index = held(id);
+    if (index <= best) continue;
+    let holders = 0;
+    for (const other of ids) if (held(other) >= index) holders++;
+    if (holders > ids.length / 2) best = index;
+  }
+  return best;
 }

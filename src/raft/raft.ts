@@ -3,7 +3,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { Ballot, hasPriority } from "./ballot.ts";
 import { Configurations, problemOfChange } from "./configurations.ts";
 import { ElectionTimer } from "./election-timer.ts";
-import { acceptance, Follower } from "./follower.ts";
+import { acceptance, Follower, replyTo } from "./follower.ts";
 import { Leader } from "./leader.ts";
 import { answerToLowerTerm } from "./lower-term.ts";
 import { problemOf, type Receiver } from "./message-check.ts";
@@ -211,7 +211,7 @@ export class Raft {
 
   /** Returns the messages to send now. Call it during a write too, so that a slow disk does not stop the heartbeats. */
   takeMessages(): readonly Message[] {
-    this.#leadership?.flush();
+    this.#leadership?.flush(this.#write.current !== undefined);
     return this.#outbox.takeReady();
   }
 
@@ -401,7 +401,7 @@ export class Raft {
   }
 
   #append(kind: EntryKind, data: Bytes): Entry {
-    const entry = { kind, data, term: this.#term, index: this.#log.lastIndex + 1 };
+    const entry = { kind, term: this.#term, index: this.#log.lastIndex + 1, data };
     this.#log.push(entry);
     this.#uncommittedBytes += data.length;
     return entry;
@@ -533,28 +533,28 @@ export class Raft {
   /** Handles AppendEntries (paper 5.3). An acceptance is sent only when all accepted entries are durable. */
   #handleAppendEntries(message: AppendEntries): void {
     const answer = this.#follower.appendEntries(message);
-    const reply = { ...this.#to(message.from), kind: "append-entries-reply" as const, ...answer };
+    const reply = replyTo(message, answer);
     if (answer.accepted) this.#reply(reply);
     else this.#outbox.send(reply);
   }
 
   #handleHeartbeat(message: Heartbeat): void {
     this.#follower.heartbeat(message);
-    this.#outbox.send({ ...this.#to(message.from), kind: "heartbeat-reply", context: message.context });
+    const { from, to, term, context } = message;
+    this.#outbox.send({ kind: "heartbeat-reply", from: to, to: from, term, context });
   }
 
   /** Handles the offer of a snapshot. This node needs no snapshot if it has all entries that the leader has dropped. */
   #handleInstallSnapshot(message: InstallSnapshot): void {
     const answer = this.#follower.installSnapshot(message);
     if (answer === undefined) this.#snapshotOffer = message.from;
-    else this.#reply({ ...this.#to(message.from), kind: "append-entries-reply", ...answer });
+    else this.#reply(replyTo(message, answer));
   }
 
   /** Campaigns without a pre-vote, because the leader itself asked for the campaign (thesis 3.10). */
   #handleTimeoutNow(): void {
     if (!isVoter(this.configuration, this.#options.id) || !this.#stalls.mayLead) return;
-    if (this.#term >= termMax) return;
-    this.#campaign("the leader hands over", true);
+    if (this.#term < termMax) this.#campaign("the leader hands over", true);
   }
 
   /** Updates the membership after `entries` were appended: rolls back overwritten config entries, applies new ones. */

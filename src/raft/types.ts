@@ -91,7 +91,7 @@ export interface RequestVoteReply extends Envelope {
   readonly kind: "request-vote-reply";
   readonly preVote: boolean;
   readonly granted: boolean;
-  timeMs?: number;
+  timeMs?: number | undefined;
 }
 
 /**
@@ -138,7 +138,7 @@ export interface Heartbeat extends Envelope {
    * The current reading, in ms, of the cluster's lease clock, which runs only while there is a working leader. Raft ignores
    * it; replica/cluster-time.ts sets and reads it.
    */
-  timeMs?: number;
+  timeMs?: number | undefined;
   /**
    * The last committed index that is durable on the leader's own disk. The other members remember it, to detect later
    * whether the leader's disk has lost entries.
@@ -150,12 +150,12 @@ export interface HeartbeatReply extends Envelope {
   readonly kind: "heartbeat-reply";
   readonly context: number;
   /** The follower's wall clock, in ms since 1970. Raft ignores it; replica/cluster-time.ts sets and reads it. */
-  timeMs?: number;
+  timeMs?: number | undefined;
   /**
    * The oldest database revision that the follower's clients are still reading. The leader delays compacting that revision.
    * The Raft core ignores this field.
    */
-  revisionInUse?: number;
+  revisionInUse?: number | undefined;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { assert } from "../lib/assert.ts";
+import { Queue } from "../lib/queue.ts";
 import type { Entry, Index } from "../raft/types.ts";
 
 /**
@@ -10,9 +11,7 @@ const entryHeapBytes = 200;
 /** A cache of the newest log entries. Above `bytesMax` it evicts the oldest ones, but never the last entry. */
 export class EntryTail {
   readonly #bytesMax: number;
-  /** The cached entries, from position `#head` on. Earlier slots held evicted entries, and are removed in bulk for speed. */
-  #entries: (Entry | undefined)[] = [];
-  #head = 0;
+  readonly #entries = new Queue<Entry>();
   #bytes = 0;
 
   constructor(bytesMax: number) {
@@ -24,16 +23,16 @@ export class EntryTail {
   }
 
   get size(): number {
-    return this.#entries.length - this.#head;
+    return this.#entries.length;
   }
 
   /** The index of the oldest entry in memory, or undefined when there is none. */
   get firstIndex(): Index | undefined {
-    return this.#entries[this.#head]?.index;
+    return this.#entries.first?.index;
   }
 
   push(entry: Entry): void {
-    const last = this.#entries[this.#entries.length - 1];
+    const { last } = this.#entries;
     assert(last === undefined || entry.index === last.index + 1, "the tail has no gap");
     this.#entries.push(entry);
     this.#bytes += entry.data.length + entryHeapBytes;
@@ -42,24 +41,21 @@ export class EntryTail {
 
   /** Drops the entry `from` and all later ones. */
   truncate(from: Index): void {
-    while (this.size > 0 && this.#entries[this.#entries.length - 1]!.index >= from) {
-      this.#bytes -= this.#entries.pop()!.data.length + entryHeapBytes;
-    }
-    if (this.size > 0) return;
-    this.#entries = [];
-    this.#head = 0;
+    while (this.size > 0 && this.#entries.last!.index >= from)
+      this.#bytes -= this.#entries.pop().data.length + entryHeapBytes;
+  }
+
+  /** Drops the entries up to `index`, except the last entry. */
+  evict(index: Index): void {
+    while (this.size > 1 && this.firstIndex! <= index) this.#dropFirst();
   }
 
   /** Returns the entry at this index, which must be in memory. */
   at(index: Index): Entry {
-    return this.#entries[this.#head + index - this.firstIndex!]!;
+    return this.#entries.at(index - this.firstIndex!);
   }
 
   #dropFirst(): void {
-    this.#bytes -= this.#entries[this.#head]!.data.length + entryHeapBytes;
-    this.#entries[this.#head++] = undefined;
-    if (this.#head * 2 < this.#entries.length) return;
-    this.#entries = this.#entries.slice(this.#head);
-    this.#head = 0;
+    this.#bytes -= this.#entries.shift().data.length + entryHeapBytes;
   }
 }

@@ -179,6 +179,11 @@ export class Persister implements LogView {
     return entries;
   }
 
+  /** Removes the entries up to `index` from memory. `slice` can still read them from the files. */
+  evict(index: Index): void {
+    this.#tail.evict(index);
+  }
+
   /** Returns the hard state and the index range of the log as of the last completed `saveRaftState`. */
   readRaftState(): { hardState: HardState; firstIndex: Index; lastIndex: Index } {
     return { hardState: this.#hardState, firstIndex: this.firstIndex, lastIndex: this.lastIndex };

@@ -362,6 +362,7 @@ export class Driver {
       this.#checkStore();
       this.#raft.tick();
       this.#reportWriteRate();
+      this.#evictEntries();
       if (!this.#isInstalling) this.#options.compaction.tick();
     });
     this.schedule();
@@ -381,6 +382,14 @@ export class Driver {
     this.#hasWaited = false;
     this.#raft.reportStore(isHeldUp);
     this.meter.storeHeldUpMs = isHeldUp ? this.meter.storeHeldUpMs + tickMs : 0;
+  }
+
+  /** Frees the entries that are applied and sent. The garbage collector frees young objects much faster than old ones. */
+  #evictEntries(): void {
+    let index = this.#appliedIndex;
+    for (const { state, next } of this.#raft.progress.values())
+      if (state === "replicate") index = Math.min(index, next - 1);
+    this.#options.persister.evict(index);
   }
 
   #noticeWaiting(): void {

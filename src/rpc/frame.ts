@@ -25,7 +25,7 @@
  */
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
-import { crc32 } from "../lib/checksum.ts";
+import { crc32Between } from "../lib/checksum.ts";
 import { ByteReader, type ByteWriter, readU32 } from "../lib/codec.ts";
 import { frameHeaderBytes } from "./wire-limits.ts";
 
@@ -80,7 +80,7 @@ export function endFrame(output: ByteWriter, start: number): void {
   const length = output.length - start - frameHeaderBytes;
   assert(length >= 0, "a frame ends after it began");
   output.setU32(start, length);
-  output.setU32(start + 4, crc32(output.viewFrom(start + 8), crcSeed(length)));
+  output.setU32(start + 4, crc32Between(output.memory, start + 8, output.length, crcSeed(length)));
 }
 
 /**
@@ -170,7 +170,7 @@ export class FrameParser {
   #accept(bytes: Bytes, start: number, total: number): Frame | undefined {
     const length = total - frameHeaderBytes;
     const end = start + total;
-    if (crc32(bytes.subarray(start + 8, end), crcSeed(length)) !== readU32(bytes, start + 4)) {
+    if (crc32Between(bytes, start + 8, end, crcSeed(length)) !== readU32(bytes, start + 4)) {
       this.error = `a frame of ${length} bytes fails its checksum`;
       return undefined;
     }

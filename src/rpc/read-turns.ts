@@ -1,4 +1,5 @@
 import type { Clock } from "../env/clock.ts";
+import { Queue } from "../lib/queue.ts";
 
 /** A connection whose input waits for a later turn of the event loop. */
 export interface Reader {
@@ -33,9 +34,8 @@ export class ReadTurns {
   #bytes = 0;
   /** How many more input chunks may be read before the time budget is checked again. */
   #untilCheck = 0;
-  /** The connections with postponed input, in FIFO order. The items before `#head` have been served already. */
-  readonly #queue: Reader[] = [];
-  #head = 0;
+  /** The connections with postponed input. */
+  readonly #queue = new Queue<Reader>();
 
   constructor(clock: Clock, options: ReadTurnOptions) {
     this.#clock = clock;
@@ -74,7 +74,7 @@ export class ReadTurns {
 
   /** Whether any connection has input queued for a later turn. If so, new input must queue behind it. */
   get hasWaiting(): boolean {
-    return this.#queue.length > this.#head;
+    return this.#queue.length > 0;
   }
 
   /** Calls `readMore` of this reader in a later turn of the event loop. */
@@ -94,17 +94,9 @@ export class ReadTurns {
     this.#hasBegun = false;
     this.#untilCheck = 0;
     // Round robin: a connection with input left over goes to the back of the queue.
-    while (this.hasWaiting && this.hasTimeLeft()) this.#next().readMore();
+    while (this.hasWaiting && this.hasTimeLeft()) this.#queue.shift().readMore();
     if (this.hasWaiting && !this.#hasBegun) this.#begin();
   };
-
-  #next(): Reader {
-    const reader = this.#queue[this.#head++]!;
-    if (this.#head < headMax && this.#head < this.#queue.length) return reader;
-    this.#queue.splice(0, this.#head);
-    this.#head = 0;
-    return reader;
-  }
 }
 
 /**
@@ -112,9 +104,3 @@ export class ReadTurns {
  * request.
  */
 const chunksPerCheck = 4;
-
-/**
- * Served items are removed from the front of `ReadTurns.#queue` in batches of up to this many, to avoid shifting it each
- * time.
- */
-const headMax = 1024;

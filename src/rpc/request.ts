@@ -66,7 +66,7 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const hasGeneration = end - reader.offset >= 6 && reader.u8() === generationTag && reader.u8() === 4;
   const userGeneration = hasGeneration ? reader.u32() : 0;
   if (reader.offset > end) throw new DecodeError("a request's head is longer than it says");
-  reader.raw(end - reader.offset);
+  reader.pass(end - reader.offset);
   return { remainingMs, options, principal, userGeneration };
 }
 

@@ -200,7 +200,7 @@ export class Node {
       readable: (context) => {
         if (!this.#memberRequests.readable(context)) this.service.readable(context);
       },
-      turnBegins: () => this.service.turnBegins(),
+      turnBegins: () => { this.#dirty.turnBegins(); this.service.turnBegins(); },
       turnEnds: () => {
         this.service.turnEnds();
         this.#watchRequests.turnEnds();

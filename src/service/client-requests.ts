@@ -296,7 +296,7 @@ class KeyRequest extends ReadRequest implements KeyRead {
   ) {
     super(replies, connection, number, requestId, head);
     this.wantsRecord = (reader.u8() & withLife) !== 0;
-    this.key = ownedBytes(reader.bytes(), reader.source);
+    this.key = reader.copiedBytes();
     reader.end();
   }
 

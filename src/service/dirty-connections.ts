@@ -5,6 +5,8 @@ import type { ConnectionInfo } from "./connection-info.ts";
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
+  /** Whether a `flush` is certain to follow. If so, a new reply needs no further turn of the event loop. */
+  #isFlushDue = false;
 
   constructor(schedule: () => void) {
     this.#schedule = schedule;
@@ -15,10 +17,16 @@ export class DirtyConnections {
     if (info.isDirty) return;
     info.isDirty = true;
     this.#connections.push(connection);
-    this.#schedule();
+    if (!this.#isFlushDue) this.#schedule();
+  }
+
+  /** Call at the start of work that ends with `flush`. */
+  turnBegins(): void {
+    this.#isFlushDue = true;
   }
 
   flush(): void {
+    this.#isFlushDue = false;
     for (const connection of this.#connections) {
       connection.context!.isDirty = false;
       connection.flush();

@@ -1,3 +1,4 @@
+import { Queue } from "../lib/queue.ts";
 import type { Source } from "./caller.ts";
 
 /** The part of a read that ReadRotation uses. The source of a read is the connection from which it came. */
@@ -7,9 +8,8 @@ interface Sourced {
 
 /** The reads of one source (connection) that may be answered now. */
 interface ReadQueue<Read> {
-  /** The reads, the oldest first. Those before the position `next` were answered already. */
-  reads: Read[];
-  next: number;
+  readonly source: Source;
+  readonly reads: Queue<Read>;
   /**
    * The connection's state in the round-robin:
    * - `empty`: it has no queued reads.
@@ -26,9 +26,8 @@ interface ReadQueue<Read> {
 export class ReadRotation<Read extends Sourced> {
   /** Answers a read, and returns the length of the value in bytes. */
   readonly #answer: (read: Read) => number;
-  /** The round-robin queue of connections with pending reads. It starts at the index `#head`. */
-  readonly #line: Source[] = [];
-  #head = 0;
+  /** The round-robin queue of connections with pending reads. */
+  readonly #line = new Queue<ReadQueue<Read>>();
   readonly #parked = new Set<Source>();
   /** The queue of each source that has sent a read. */
   readonly #queues = new Map<Source, ReadQueue<Read>>();
@@ -53,7 +52,7 @@ export class ReadRotation<Read extends Sourced> {
       queue.reads.push(read);
       if (queue.state === "parked") continue;
       this.#count++;
-      if (queue.state === "empty") this.#lineUp(read.source, queue);
+      if (queue.state === "empty") this.#lineUp(queue);
     }
   }
 
@@ -63,27 +62,20 @@ export class ReadRotation<Read extends Sourced> {
    */
   answer(mayGoOn: () => boolean): void {
     let untilAsked = shareReads;
-    while (this.#head < this.#line.length) {
-      const source = this.#line[this.#head++]!;
-      if (this.#head >= headMax) {
-        this.#line.splice(0, this.#head);
-        this.#head = 0;
-      }
-      untilAsked -= this.#answerShare(source, this.#queueOf(source));
+    while (this.#line.length > 0) {
+      untilAsked -= this.#answerShare(this.#line.shift());
       if (untilAsked > 0) continue;
       if (!mayGoOn()) return;
       untilAsked = shareReads;
     }
-    this.#line.length = 0;
-    this.#head = 0;
   }
 
   /** Resumes a connection that was paused by backpressure. Called when its send buffer drains. */
   hasRoomAgain(source: Source): void {
     if (!this.#parked.delete(source)) return;
     const queue = this.#queueOf(source);
-    this.#count += queue.reads.length - queue.next;
-    this.#lineUp(source, queue);
+    this.#count += queue.reads.length;
+    this.#lineUp(queue);
   }
 
   /** Drops the reads of a source whose connection is closed. */
@@ -91,7 +83,7 @@ export class ReadRotation<Read extends Sourced> {
     const queue = this.#queues.get(source);
     if (queue === undefined) return;
     this.#queues.delete(source);
-    if (queue.state === "inLine") this.#count -= queue.reads.length - queue.next;
+    if (queue.state === "inLine") this.#count -= queue.reads.length;
     this.#parked.delete(source);
     clear(queue);
   }
@@ -100,12 +92,11 @@ export class ReadRotation<Read extends Sourced> {
   takeAll(): Read[] {
     for (const source of [...this.#parked]) this.hasRoomAgain(source);
     const all: Read[] = [];
-    for (const source of this.#line.splice(0).slice(this.#head)) {
-      const queue = this.#queueOf(source);
-      for (const read of queue.reads.slice(queue.next)) all.push(read);
+    for (const queue of this.#line) {
+      for (const read of queue.reads) all.push(read);
       clear(queue);
     }
-    this.#head = 0;
+    this.#line.clear();
     this.#count = 0;
     return all;
   }
@@ -113,44 +104,42 @@ export class ReadRotation<Read extends Sourced> {
   #queueOf(source: Source): ReadQueue<Read> {
     let queue = this.#queues.get(source);
     if (queue === undefined) {
-      queue = { reads: [], next: 0, state: "empty" };
+      queue = { source, reads: new Queue(), state: "empty" };
       this.#queues.set(source, queue);
     }
     return queue;
   }
 
-  #lineUp(source: Source, queue: ReadQueue<Read>): void {
+  #lineUp(queue: ReadQueue<Read>): void {
     queue.state = "inLine";
-    this.#line.push(source);
+    this.#line.push(queue);
   }
 
   /**
    * Gives one connection its turn in the round-robin: answers its next few reads. Returns the cost of the turn, which is 1,
    * plus 1 for each small read, plus `shareReads` for a large read.
    */
-  #answerShare(source: Source, queue: ReadQueue<Read>): number {
-    const { reads } = queue;
+  #answerShare(queue: ReadQueue<Read>): number {
+    const { source, reads } = queue;
     if (!source.isOpen) {
       this.left(source);
       return 1;
     }
     let used = 0;
-    while (used < shareReads && queue.next < reads.length) {
+    while (used < shareReads && reads.length > 0) {
       if (source.isBacklogged()) {
         this.#park(source, queue);
         return used + 1;
       }
       this.#count--;
-      used += this.#answer(reads[queue.next++]!) < largeReadBytes ? 1 : shareReads;
+      used += this.#answer(reads.shift()) < largeReadBytes ? 1 : shareReads;
     }
-    if (queue.next < reads.length) this.#lineUp(source, queue);
+    if (reads.length > 0) this.#lineUp(queue);
     else clear(queue);
     return used + 1;
   }
 
   #park(source: Source, queue: ReadQueue<Read>): void {
-    queue.reads.splice(0, queue.next);
-    queue.next = 0;
     queue.state = "parked";
     this.#count -= queue.reads.length;
     this.#parked.add(source);
@@ -160,14 +149,8 @@ export class ReadRotation<Read extends Sourced> {
 /** A connection's turn in the round-robin ends after this many reads, or after one value of at least `largeReadBytes`. */
 const shareReads = 16;
 const largeReadBytes = 4096;
-/**
- * The served entries at the front of `ReadRotation.#line` are removed in batches of this size, because each removal shifts
- * the whole array.
- */
-const headMax = 1024;
 
 function clear(queue: ReadQueue<unknown>): void {
-  queue.reads = [];
-  queue.next = 0;
+  queue.reads.clear();
   queue.state = "empty";
 }

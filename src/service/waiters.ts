@@ -1,5 +1,6 @@
 import type { SessionStamp } from "../kv/command-head.ts";
 import { assert } from "../lib/assert.ts";
+import { Queue } from "../lib/queue.ts";
 import type { EntryId } from "../raft/types.ts";
 
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
@@ -22,9 +23,13 @@ export interface Waiter<Reply> extends EntryId {
  * requests have timed out. A retry can therefore join the list, instead of appending the command a second time.
  */
 export class Waiters<Reply> {
-  readonly #byIndex = new Map<number, Waiter<Reply>>();
-  /** The first waiter of each pending command, by session name and sequence number. `join` uses it to recognize retries. */
-  readonly #bySession = new Map<string, Map<number, Waiter<Reply>>>();
+  /** The first waiter of each entry, in log order. Entries are applied in the same order. */
+  readonly #byIndex = new Queue<Waiter<Reply>>();
+  /**
+   * The first waiter of each pending command, by session name and then sorted by sequence number. `join` uses it to
+   * recognize retries. An empty list stays until `takeExpired`, because the session's next command usually comes soon.
+   */
+  readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
 
   /** The number of requests that wait for an answer. */
@@ -40,20 +45,27 @@ export class Waiters<Reply> {
     deadlineMs: number,
     principal = 0,
   ): void {
-    assert(!this.#byIndex.has(index), "a leader proposes one entry at an index");
+    assert(index > (this.#byIndex.last?.index ?? 0), "a leader proposes one entry at an index");
     const waiter: Waiter<Reply> = { index, term, session, reply, deadlineMs, principal, next: undefined };
-    this.#byIndex.set(index, waiter);
+    this.#byIndex.push(waiter);
     this.#count++;
     if (session === undefined) return;
     const others = this.#bySession.get(session.name);
-    if (others === undefined) this.#bySession.set(session.name, new Map([[session.sequence, waiter]]));
-    else if (!others.has(session.sequence)) others.set(session.sequence, waiter);
+    if (others === undefined) this.#bySession.set(session.name, [waiter]);
+    else {
+      const at = positionOf(others, session.sequence);
+      if (at === others.length) others.push(waiter);
+      else if (others[at]!.session!.sequence !== session.sequence) others.splice(at, 0, waiter);
+    }
   }
 
   /** Attaches a retry to the log entry that was proposed for the original command. Returns false if none is pending. */
   join(session: SessionStamp, reply: Reply, deadlineMs: number, principal = 0): boolean {
-    const original = this.#bySession.get(session.name)?.get(session.sequence);
+    const others = this.#bySession.get(session.name);
+    if (others === undefined || others.length === 0) return false;
+    const original = others[positionOf(others, session.sequence)];
     if (original?.session?.bornMs !== session.bornMs || original.principal !== principal) return false;
+    if (original.session.sequence !== session.sequence) return false;
     const { index, term, next } = original;
     original.next = { index, term, session, reply, deadlineMs, principal, next };
     this.#count++;
@@ -62,12 +74,12 @@ export class Waiters<Reply> {
 
   /**
    * Removes and returns the linked list of waiters for the log index `index`. The caller must compare their `term` with the
-   * applied entry's, because a new leader may have replaced the entry.
+   * applied entry's, because a new leader may have replaced the entry. Requires calls in log order.
    */
   take(index: number): Waiter<Reply> | undefined {
-    const waiter = this.#byIndex.get(index);
-    if (waiter === undefined) return undefined;
-    this.#byIndex.delete(index);
+    const waiter = this.#byIndex.first;
+    if (waiter?.index !== index) return undefined;
+    this.#byIndex.shift();
     this.#forget(waiter);
     for (let each: Waiter<Reply> | undefined = waiter; each !== undefined; each = each.next)
       if (each.reply !== undefined) this.#count--;
@@ -76,7 +88,7 @@ export class Waiters<Reply> {
 
   /** Removes all waiters. Returns one linked list for each log entry, in log order. */
   takeAll(): Waiter<Reply>[] {
-    const all = [...this.#byIndex.values()];
+    const all = [...this.#byIndex];
     this.#byIndex.clear();
     this.#bySession.clear();
     this.#count = 0;
@@ -89,7 +101,8 @@ export class Waiters<Reply> {
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];
-    for (const first of this.#byIndex.values()) {
+    for (const [name, others] of this.#bySession) if (others.length === 0) this.#bySession.delete(name);
+    for (const first of this.#byIndex) {
       let last = first;
       for (let each: Waiter<Reply> | undefined = first; each !== undefined; each = each.next) {
         if (each.deadlineMs > nowMs) last = each;
@@ -108,8 +121,23 @@ export class Waiters<Reply> {
     if (waiter.session === undefined) return;
     const { name, sequence } = waiter.session;
     const others = this.#bySession.get(name);
-    if (others?.get(sequence) !== waiter) return;
-    others.delete(sequence);
-    if (others.size === 0) this.#bySession.delete(name);
+    if (others === undefined) return;
+    if (others[0] === waiter) others.shift();
+    else {
+      const at = positionOf(others, sequence);
+      if (others[at] === waiter) others.splice(at, 1);
+    }
   }
+}
+
+/** Returns the position of the first waiter whose sequence number is at least `sequence`, or the length of the list. */
+function positionOf(sorted: readonly Waiter<unknown>[], sequence: number): number {
+  let from = 0;
+  let to = sorted.length;
+  while (from < to) {
+    const middle = (from + to) >>> 1;
+    if (sorted[middle]!.session!.sequence < sequence) from = middle + 1;
+    else to = middle;
+  }
+  return from;
 }

@@ -4,12 +4,11 @@ import { crc32, portableCrc32 } from "../../src/lib/checksum.ts";
 import { eachSeed } from "../leveldb/seed.ts";
 
 test("the checksum in JavaScript equals the native one", () => {
-  const portable = portableCrc32();
   expect(crc32(toUtf8("123456789"))).toBe(0xcbf43926);
   expect(crc32(toUtf8(""), 7)).toBe(7);
   eachSeed(100, (prng) => {
     const bytes = Uint8Array.from({ length: prng.int(0, 300) }, () => prng.int(0, 255));
     const seed = prng.u32();
-    expect(portable(bytes, seed)).toBe(crc32(bytes, seed));
+    expect(portableCrc32(bytes, seed)).toBe(crc32(bytes, seed));
   });
 });

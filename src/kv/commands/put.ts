@@ -9,13 +9,13 @@ import type { State } from "../state.ts";
 
 export class PutCommand extends CommandHead {
   readonly type = "put";
-  /** Key and value are parts of the encoded command, not copies. */
   readonly key: Bytes;
+  /** A part of the encoded command, not a copy. */
   readonly value: Bytes;
 
   constructor(reader: ByteReader) {
     super(reader);
-    this.key = reader.bytes();
+    this.key = reader.copiedBytes();
     this.value = reader.bytes();
   }
 }

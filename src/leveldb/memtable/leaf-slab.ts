@@ -10,12 +10,6 @@ export interface Leaf {
   readonly high: Uint32Array;
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
-  /**
-   * `firstHigh` and `firstLow` cache eight bytes of this leaf's first key, to speed up the binary search over leaves.
-   * The bytes are taken after the prefix that the leaves' first keys share. The search never compares leaf 0.
-   */
-  firstHigh: number;
-  firstLow: number;
   /** Which `LeafSlab` holds this leaf's memory, as a position in the slab list of `MemtableIndex`. */
   slab: number;
   readonly slabPlace: number;
@@ -48,8 +42,6 @@ export class LeafSlab {
       high: new Uint32Array(heads, 2 * slabPlace * leafBytes, leafPlaces),
       low: new Uint32Array(heads, (2 * slabPlace + 1) * leafBytes, leafPlaces),
       addresses: new Uint32Array(this.addresses, slabPlace * leafBytes, leafPlaces),
-      firstHigh: 0,
-      firstLow: 0,
       slab: 0,
       slabPlace,
       count: 0,

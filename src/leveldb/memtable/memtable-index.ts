@@ -7,6 +7,7 @@
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
+import { directoryKeyBytes, LeafDirectory } from "./leaf-directory.ts";
 import { type Leaf, type LeafPool, LeafSlab, leafPlaces } from "./leaf-slab.ts";
 import type { EntryMemory } from "./memtable-entry.ts";
 
@@ -34,6 +35,7 @@ export class MemtableIndex {
   readonly #pool: LeafPool;
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
+  readonly #directory = new LeafDirectory();
   /**
    * Length of the prefix shared by the first keys of all leaves except leaf 0. The binary search over leaves skips this
    * prefix when it compares keys.
@@ -63,6 +65,8 @@ export class MemtableIndex {
     this.#seek(key, stamp, sequence);
     const leaf = this.#leaves[this.#leaf]!;
     if (this.#place >= leaf.count) return this.#inNextLeaf(key);
+    // Test the cached bytes first, because reading the entry usually misses the processor's cache.
+    if (leaf.high[this.#place] !== headOf(key, leaf.shared, key.length)) return -1;
     const address = leaf.addresses[this.#place]!;
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
   }
@@ -93,7 +97,7 @@ export class MemtableIndex {
     leaf.low[place] = headOf(key, shared + 4, key.length);
     leaf.addresses[place] = address;
     leaf.count++;
-    if (place === 0) this.#noteFirst(leaf);
+    if (place === 0) this.#noteFirst(this.#leaf);
     this.epoch++;
   }
 
@@ -209,16 +213,13 @@ export class MemtableIndex {
     const shared = this.#shared;
     const order = shared === 0 ? 0 : this.#memory.compareStart(this.#leaves[1]!.addresses[0]!, key, shared);
     if (order !== 0) return order < 0 ? last : 0;
-    const high = headOf(key, shared, key.length);
-    const low = headOf(key, shared + 4, key.length);
+    this.#directory.lookFor(key, shared);
     while (first < last) {
       const middle = (first + last + 1) >>> 1;
-      const leaf = this.#leaves[middle]!;
-      const difference = leaf.firstHigh - high || leaf.firstLow - low;
-      // Read the full key only if the bytes cached in the leaf are equal, because that read may miss the CPU cache.
+      const difference = this.#directory.compare(middle);
       const isBefore =
         difference === 0
-          ? this.#isBefore(leaf.addresses[0]!, key, shared + headBytes, stamp, sequence)
+          ? this.#isBefore(this.#leaves[middle]!.addresses[0]!, key, shared + directoryKeyBytes, stamp, sequence)
           : difference < 0;
       if (isBefore) first = middle;
       else last = middle - 1;
@@ -246,21 +247,20 @@ export class MemtableIndex {
   }
 
   /** Call when the first key of `leaf` has changed. Refreshes the cached key bytes that the search over leaves compares. */
-  #noteFirst(leaf: Leaf): void {
-    if (leaf === this.#leaves[0]) return;
-    const key = this.#memory.key(leaf.addresses[0]!);
-    const other = this.#leaves[1] === leaf ? this.#leaves[2] : this.#leaves[1];
+  #noteFirst(leaf: number): void {
+    if (leaf === 0) return;
+    const key = this.#firstKeyOf(leaf);
+    const other = this.#leaves[leaf === 1 ? 2 : 1];
     const shared =
       other === undefined ? key.length : this.#memory.sharedWith(other.addresses[0]!, key, this.#shared);
     if (shared < this.#shared) {
       this.#shared = shared;
-      for (let at = 1; at < this.#leaves.length; at++) this.#setFirst(this.#leaves[at]!);
-    } else this.#setFirst(leaf);
+      for (let at = 1; at < this.#leaves.length; at++) this.#directory.set(at, this.#firstKeyOf(at), shared);
+    } else this.#directory.set(leaf, key, this.#shared);
   }
 
-  #setFirst(leaf: Leaf): void {
-    leaf.firstHigh = this.#memory.head(leaf.addresses[0]!, this.#shared);
-    leaf.firstLow = this.#memory.head(leaf.addresses[0]!, this.#shared + 4);
+  #firstKeyOf(leaf: number): Bytes {
+    return this.#memory.key(this.#leaves[leaf]!.addresses[0]!);
   }
 
   /**
@@ -271,14 +271,20 @@ export class MemtableIndex {
     const half = leafPlaces >>> 1;
     const added = this.#newLeaf();
     added.addresses.set(leaf.addresses.subarray(half));
+    added.high.set(leaf.high.subarray(half));
+    added.low.set(leaf.low.subarray(half));
+    added.shared = leaf.shared;
     added.count = leafPlaces - half;
     leaf.count = half;
     for (const each of [leaf, added]) {
       const [first, last] = [each.addresses[0]!, each.addresses[each.count - 1]!];
-      this.#share(each, this.#memory.sharedWith(first, this.#memory.key(last), Infinity));
+      const shared = this.#memory.sharedWith(first, this.#memory.key(last), Infinity);
+      // `#share` reads every entry of the leaf, which is too slow for the gain of a single byte.
+      if (shared > each.shared + 1) this.#share(each, shared);
     }
     this.#leaves.splice(this.#leaf + 1, 0, added);
-    this.#noteFirst(added);
+    this.#directory.insert(this.#leaf + 1);
+    this.#noteFirst(this.#leaf + 1);
     if (this.#place <= half) return leaf;
     this.#leaf++;
     this.#place -= half;

@@ -106,11 +106,12 @@ export function decodeMessage(number: number, reader: ByteReader, from: NodeId, 
 type Envelope = { readonly from: NodeId; readonly to: NodeId; readonly term: number };
 
 function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Message {
+  const { from, to, term } = envelope;
   switch (number) {
     case method.requestVote:
       return {
         kind: "request-vote",
-        ...envelope,
+        from, to, term,
         preVote: readFlag(reader),
         isTransfer: readFlag(reader),
         last: readId(reader),
@@ -118,17 +119,17 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.requestVoteReply:
       return {
         kind: "request-vote-reply",
-        ...envelope,
+        from, to, term,
         preVote: readFlag(reader),
         granted: readFlag(reader),
-        ...readTime(reader),
+        timeMs: readTime(reader),
       };
     case method.appendEntries: {
       const prev = readId(reader);
       const commit = readIndex(reader);
       return {
         kind: "append-entries",
-        ...envelope,
+        from, to, term,
         prev,
         commit,
         entries: readEntries(reader, prev, envelope),
@@ -138,7 +139,7 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
       const accepted = readFlag(reader);
       return {
         kind: "append-entries-reply",
-        ...envelope,
+        from, to, term,
         accepted,
         index: readIndex(reader),
         hint: readId(reader),
@@ -147,24 +148,24 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.heartbeat:
       return {
         kind: "heartbeat",
-        ...envelope,
+        from, to, term,
         commit: readIndex(reader),
         context: reader.varint(),
-        ...readTime(reader),
+        timeMs: readTime(reader),
         held: readIndex(reader),
       };
     case method.heartbeatReply:
       return {
         kind: "heartbeat-reply",
-        ...envelope,
+        from, to, term,
         context: reader.varint(),
-        ...readTime(reader),
-        ...(reader.remaining > 0 && { revisionInUse: readRevision(reader) }),
+        timeMs: readTime(reader),
+        revisionInUse: reader.remaining > 0 ? readRevision(reader) : undefined,
       };
     case method.installSnapshot:
-      return { kind: "install-snapshot", ...envelope, start: readId(reader) };
+      return { kind: "install-snapshot", from, to, term, start: readId(reader) };
     case method.timeoutNow:
-      return { kind: "timeout-now", ...envelope };
+      return { kind: "timeout-now", from, to, term };
     default:
       throw new DecodeError(`method ${number} is no message between peers`);
   }
@@ -219,11 +220,11 @@ function readIndex(reader: ByteReader): number {
   return index;
 }
 
-function readTime(reader: ByteReader): { readonly timeMs?: number } {
+function readTime(reader: ByteReader): number | undefined {
   const timeMs = reader.varint();
   if (timeMs > commandTimeMsMax)
     throw new DecodeError(`a message has the time ${timeMs}, which no clock shows`);
-  return timeMs === 0 ? {} : { timeMs };
+  return timeMs === 0 ? undefined : timeMs;
 }
 
 function readRevision(reader: ByteReader): number {

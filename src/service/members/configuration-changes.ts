@@ -21,6 +21,8 @@ export interface ConfigurationChangesOptions {
 /** Proposes new configurations of the cluster to Raft. */
 export class ConfigurationChanges {
   readonly #options: ConfigurationChangesOptions;
+  /** The last list of members in which this node's own entry was found to be up to date. */
+  #checked: Members | undefined;
 
   constructor(options: ConfigurationChangesOptions) {
     this.#options = options;
@@ -69,10 +71,11 @@ export class ConfigurationChanges {
    */
   updateOwnProfile(): void {
     const { raft, driver, members, nodeId, profile } = this.#options;
-    if (!driver.isReady || !raft.isSettled || isJoint(members())) return;
+    if (!driver.isReady || !raft.isSettled || members() === this.#checked || isJoint(members())) return;
     const own = members().list.find((member) => member.nodeId === nodeId);
     if (own !== undefined && !isSameProfile(own, profile))
       driver.changeConfiguration(encodeMembers(withProfile(members(), nodeId, profile)));
+    else this.#checked = members();
   }
 
   #refuse(replyTo: ReplyTo, result: ChangeResult & { ok: false }): void {
