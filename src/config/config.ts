@@ -95,7 +95,7 @@ export interface Limits {
   readonly clientOutputBytes: number;
   /** The maximum bytes buffered for all clients together: partly received requests, and replies that are not read yet. */
   readonly clientBytes: number;
-  /** The size in bytes at which the store flushes its memtable to a sorted file on disk. */
+  /** The size in bytes at which the store flushes its memtable at the latest. A small store flushes earlier. */
   readonly memtableBytes: number;
   /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */
   readonly segmentBytes: number;

@@ -18,9 +18,8 @@ import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { codeOf } from "./error-code.ts";
-import type { FoundBlock, MemoryFor } from "./tables.ts";
+import { type FoundBlock, type MemoryFor, pageBytes } from "./tables.ts";
 
-export const pageBytes = 4096;
 export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
 
 const schemaRow = `tableblockblock\u0002${schema}`;

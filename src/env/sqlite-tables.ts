@@ -17,8 +17,15 @@ import { type ErrorCode, KvraftError, messageOf, replaceNodeAdvice } from "../li
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { codeOf } from "./error-code.ts";
 import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
-import { pageBytes, SqliteBlocks, schema } from "./sqlite-blocks.ts";
-import type { FoundBlock, MemoryFor, Table, TableBuilder, Tables } from "./tables.ts";
+import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
+import {
+  type FoundBlock,
+  type MemoryFor,
+  pageBytes,
+  type Table,
+  type TableBuilder,
+  type Tables,
+} from "./tables.ts";
 
 /** The size (KiB) of SQLite's page cache while it builds a table file. */
 const builderCacheKib = 512;
@@ -204,7 +211,8 @@ class SqliteTable implements Table, Closable {
     this.#open.used(this);
     try {
       const blocks = file.blocks(number, most, memoryFor);
-      if (memoryFor === undefined) for (const block of blocks) countGarbage(block.length);
+      for (const { length } of blocks)
+        if (memoryFor === undefined || length > pageBytes) countGarbage(length);
       return blocks;
     } catch (error) {
       throw failure("read", this.#path, error);

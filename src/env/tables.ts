@@ -20,6 +20,8 @@ export interface FoundBlock {
   readonly bytes: Bytes;
 }
 
+/** The size of a page of the file, in bytes. */
+export const pageBytes = 4096;
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
 export const pageBlockBytes = 4056;
 
@@ -28,7 +30,7 @@ export const pageBlockBytes = 4056;
  * for the first page, and 4 for each overflow page.
  */
 export function blockBytesIn(fileBytes: number): number {
-  return fileBytes - (4096 - pageBlockBytes) - 4 * (Math.ceil(fileBytes / 4096) - 1);
+  return fileBytes - (pageBytes - pageBlockBytes) - 4 * (Math.ceil(fileBytes / pageBytes) - 1);
 }
 
 /**
@@ -61,7 +63,7 @@ export interface Table {
    * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
    * blocks may share a buffer, so holding on to one can keep all in memory.
    *
-   * `memoryFor` supplies the buffer to read into. By default a new one is allocated.
+   * `memoryFor` supplies the buffer to read into: one page for each block. By default a new one is allocated.
    */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
   close(): void;

@@ -15,7 +15,8 @@ export function readSessionName(reader: ByteReader): string {
   const { source, offset: end } = reader;
   const start = end - length;
   const position = hashRange(source, start, end) & (recent.length - 1);
-  if (!isAsciiOf(recent[position]!, source, start, length)) recent[position] = fromUtf8(source.subarray(start, end));
+  if (!isAsciiOf(recent[position]!, source, start, length))
+    recent[position] = fromUtf8(source.subarray(start, end));
   return recent[position]!;
 }
 

@@ -50,6 +50,7 @@ const sealedMax = 2;
 /** With `autoFlush`: number of written bytes after which the store checks whether to pause the writer. */
 const pauseEveryBytes = 256 * 1024;
 const pauseMsMax = 4;
+const fileBytesPerMemtableByte = 64;
 
 export class LevelDB {
   readonly #upkeep: UpkeepThread;
@@ -57,6 +58,7 @@ export class LevelDB {
   readonly #pool: MemtablePool;
   readonly #lock: DiskLock;
   readonly #memtableBytesMax: number;
+  readonly #memtableBytesMin: number;
   readonly #runsMax: number;
   readonly #retention: Retention;
   readonly #autoFlush: boolean;
@@ -99,9 +101,10 @@ export class LevelDB {
     options: LevelDBOptions,
     settings: Settings,
   ) {
-    const { memtableBytesMax, cacheBytesMax, ...forWorker } = settings;
+    const { memtableBytesMax, memtableBytesMin, cacheBytesMax, ...forWorker } = settings;
     this.#lock = lock;
     this.#memtableBytesMax = memtableBytesMax;
+    this.#memtableBytesMin = memtableBytesMin;
     const { versioned, dropped } = options;
     this.#retention = { versioned, dropped };
     this.#autoFlush = options.autoFlush ?? false;
@@ -151,7 +154,8 @@ export class LevelDB {
 
   /** Whether the memtable is full: the owner should call `seal` or `flush`. The store still accepts writes. */
   get isFull(): boolean {
-    return this.#memtable.bytes >= this.#memtableBytesMax || this.#memtable.isNearLimit;
+    const { bytes, isNearLimit } = this.#memtable;
+    return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= this.#usualBytes && !this.isSealed);
   }
 
   /** Whether `seal` may be called now: fewer than two sealed memtables wait for the worker. */
@@ -419,10 +423,11 @@ export class LevelDB {
 
   /**
    * Tells the store whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space.
-   * Does nothing if the worker has failed.
+   * The store also frees the memory of flushed memtables.
    */
   rest(isResting: boolean): void {
     this.#checkOpen();
+    if (isResting) this.#pool.clear();
     if (this.failure === undefined) this.#upkeep.rest(isResting);
   }
 
@@ -494,6 +499,11 @@ export class LevelDB {
     this.#views.clear();
     // A worker that does not stop may still change the folder, so the folder stays locked while this process lives.
     if (this.#upkeep.close()) this.#lock.release();
+  }
+
+  /** The size at which a memtable is full while the worker keeps up. */
+  get #usualBytes(): number {
+    return Math.max(this.#memtableBytesMin, this.#upkeep.runs.fileBytes / fileBytesPerMemtableByte);
   }
 
   get #sealedBytes(): number {

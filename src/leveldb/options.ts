@@ -36,6 +36,11 @@ export interface LevelDBOptions {
    * Size of the memtable (the newest writes, in memory) at which `isFull` becomes true, in bytes. Default: 16 MiB.
    */
   readonly memtableBytesMax?: number | undefined;
+  /**
+   * Saves memory while the store is small: the memtable is full already at this size in bytes, unless the worker is still
+   * busy with the last one. The size grows with the files, up to `memtableBytesMax`. Default: `memtableBytesMax`.
+   */
+  readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
   readonly cacheBytesMax?: number | undefined;
   /**

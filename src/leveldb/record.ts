@@ -15,7 +15,7 @@
  * **complete** when it covers all puts since the key was created. Merges and `LevelDB.getRecord` combine the records of
  * a key (`foldLife`).
  */
-import { type Bytes, emptyBytes, fromHex } from "../lib/bytes.ts";
+import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 
 /** The lease and the expiry time of a key. The store only records them; its caller must delete expired keys. */
@@ -258,6 +258,29 @@ function afterVarint(bytes: Bytes, offset: number): number {
   return at + 1;
 }
 
+/** A record with another `created` and `count` is longer than the original by at most this many bytes. */
+export const lifeGrowthBytesMax = 16;
+
+/**
+ * Copies the record at source[start, end) to the offset `at` of `target`, with `life` in place of its own. Returns the end
+ * of the copy. Requires a record that `readLife` has accepted, and no tombstone.
+ */
+export function copyWithLife(
+  source: Bytes,
+  start: number,
+  end: number,
+  life: Life,
+  target: Bytes,
+  at: number,
+): number {
+  writePutHeader(target, at, life);
+  target[at + 1]! |= source[start + 1]! & (leaseFlag | expiryFlag);
+  const from = afterLife(source, start);
+  const to = afterLife(target, at);
+  copyRange(source, from, end, target, to);
+  return to + end - from;
+}
+
 /** Marks the encoded record at `offset` as complete: it covers all puts since the key was created. */
 export function completeInPlace(bytes: Bytes, offset: number): void {
   bytes[offset + 1]! |= completeFlag;
@@ -300,7 +323,7 @@ function varintBytes(value: number): number {
 function writeVarint(target: Bytes, offset: number, value: number): number {
   let at = offset;
   let rest = value;
-  for (; rest >= 128; rest = Math.floor(rest / 128)) target[at++] = (rest % 128) | 0x80;
+  for (; rest >= 128; rest = Math.floor(rest / 128)) target[at++] = (rest & 0x7f) | 0x80;
   target[at++] = rest;
   return at;
 }

@@ -5,6 +5,7 @@ import { type Compression, defaultLayout, type TableLayout } from "./run/table-l
 /** The sizes and limits of a store: its validated options, with defaults filled in. */
 export interface Settings {
   readonly memtableBytesMax: number;
+  readonly memtableBytesMin: number;
   readonly cacheBytesMax: number;
   readonly tableBytesMax: number;
   readonly runsMax: number;
@@ -31,6 +32,7 @@ export function settingsOf(options: LevelDBOptions): Settings {
   const tableBytes = Math.min(Math.ceil(memtableBytesMax / tablesPerMemtable), 8 * mebibyte);
   return {
     memtableBytesMax,
+    memtableBytesMin: whole("memtableBytesMin", memtableBytesMax, 0, Number.MAX_SAFE_INTEGER),
     cacheBytesMax: whole("cacheBytesMax", 8 * mebibyte, 0, 64 * gibibyte),
     tableBytesMax: whole("tableBytesMax", tableBytes, 0, 4 * gibibyte),
     runsMax: whole("runsMax", 16, 1, Number.MAX_SAFE_INTEGER),

@@ -67,12 +67,20 @@ const bufferCopy = Buffer.prototype.copy;
  * (`subarray`) of the source, because a view would take more time than the copy.
  */
 export function copyRange(source: Bytes, start: number, end: number, target: Bytes, at: number): void {
-  if (end - start > loopBytesMax || source === target) bufferCopy.call(source as Buffer, target, at, start, end);
+  if (end - start > loopBytesMax || source === target)
+    bufferCopy.call(source as Buffer, target, at, start, end);
   else for (let from = start, to = at; from < end; from++, to++) target[to] = source[from]!;
 }
 
 /** Up to this many bytes, a loop copies faster than a call of native code. */
 const loopBytesMax = 32;
+
+/** Copies source[start, end) into a new buffer. */
+export function copyBetween(source: Bytes, start: number, end: number): Bytes {
+  const copy = new Uint8Array(end - start);
+  copyRange(source, start, end, copy, 0);
+  return copy;
+}
 
 /** Copies the bytes into a new buffer. Use it so that a small view does not keep a large buffer alive. */
 export function copyBytes(bytes: Bytes): Bytes {

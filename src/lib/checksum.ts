@@ -14,7 +14,9 @@ export function crc32(bytes: Bytes, seed = 0): number {
 
 /** Like `crc32`, for bytes[start, end). */
 export function crc32Between(bytes: Bytes, start: number, end: number, seed: number): number {
-  return end - start > shortBytesMax ? fastestCrc32(bytes.subarray(start, end), seed) : portableCrc32(bytes, seed, start, end);
+  return end - start > shortBytesMax
+    ? fastestCrc32(bytes.subarray(start, end), seed)
+    : portableCrc32(bytes, seed, start, end);
 }
 
 /** Up to this many bytes, JavaScript is faster than the native function, which needs a view (`subarray`) of the range. */

@@ -13,7 +13,7 @@
  * Each format that uses this encoding has its own version number.
  */
 import { assert } from "./assert.ts";
-import { type Bytes, copyRange, emptyBytes, toUtf8 } from "./bytes.ts";
+import { type Bytes, copyBetween, copyRange, emptyBytes, toUtf8 } from "./bytes.ts";
 
 /** Thrown for malformed or truncated input. Code that decodes bytes from the network or the disk must catch it. */
 export class DecodeError extends Error {
@@ -289,9 +289,7 @@ export class ByteReader {
   /** Like `bytes`, but returns a copy. For a short string, such as a key, this is faster than a view. */
   copiedBytes(): Bytes {
     const length = this.skip();
-    const copy = new Uint8Array(length);
-    copyRange(this.source, this.#offset - length, this.#offset, copy, 0);
-    return copy;
+    return copyBetween(this.source, this.#offset - length, this.#offset);
   }
 
   /** Skips a length-prefixed byte string and returns its length. Throws DecodeError if it is longer than `most`. */

@@ -30,7 +30,8 @@ export class Outbox {
   /** Call when log write `writeId` is durable. Removes and returns, in order, the messages that no longer have to wait. */
   release(writeId: number): readonly Message[] {
     const released: Message[] = [];
-    while (this.#held.length > 0 && this.#held[0]!.writeId <= writeId) released.push(this.#held.shift()!.message);
+    while (this.#held.length > 0 && this.#held[0]!.writeId <= writeId)
+      released.push(this.#held.shift()!.message);
     return released;
   }
 }

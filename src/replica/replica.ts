@@ -41,6 +41,7 @@ import { ownProfile, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
+import { memtableBytesMin } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
@@ -157,6 +158,7 @@ export class Replica {
       ...stateRetention,
       createIfMissing: true,
       memtableBytesMax: config.limits.memtableBytes,
+      memtableBytesMin,
       report: (line) => options.log("info", line),
       failed: options.failed,
     });

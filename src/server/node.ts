@@ -200,7 +200,10 @@ export class Node {
       readable: (context) => {
         if (!this.#memberRequests.readable(context)) this.service.readable(context);
       },
-      turnBegins: () => { this.#dirty.turnBegins(); this.service.turnBegins(); },
+      turnBegins: () => {
+        this.#dirty.turnBegins();
+        this.service.turnBegins();
+      },
       turnEnds: () => {
         this.service.turnEnds();
         this.#watchRequests.turnEnds();

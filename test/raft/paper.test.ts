@@ -353,10 +353,7 @@ describe("replication", () => {
     node.step(appendEntries(4, [0, 0], [1, 1]));
     node.step(appendEntries(4, [2, 1], []));
     expect(termsOf(node.raft)).toEqual([1, 1, 2, 2]);
-    expect(node.write()).toEqual([
-      "n1→n2 append-entries-reply term 4 accepted 2",
-      "n1→n2 append-entries-reply term 4 accepted 2",
-    ]);
+    expect(node.write()).toEqual(["n1→n2 append-entries-reply term 4 accepted 2"]);
     expect(node.step(appendEntries(4, [1, 1], [1, 2, 4]))).toEqual([]);
     expect(termsOf(node.raft)).toEqual([1, 1, 2, 4]);
   });
@@ -423,7 +420,7 @@ describe("replication", () => {
     const message = appendEntries(1, [0, 0], [1, 1], 1);
     for (let i = 0; i < 3; i++) node.step(message);
     expect(termsOf(node.raft)).toEqual([1, 1]);
-    expect(node.write()).toEqual(Array(3).fill("n1→n2 append-entries-reply term 1 accepted 2"));
+    expect(node.write()).toEqual(["n1→n2 append-entries-reply term 1 accepted 2"]);
     expect(node.step(message)).toEqual(["n1→n2 append-entries-reply term 1 accepted 2"]);
   });
 

@@ -33,10 +33,11 @@ test("a repeated command joins its entry, in any order of the repetitions", () =
   expect(waiters.join(stamp("s", 6), "new", 9)).toBe(false);
   expect(waiters.join(stamp("t", 1), "other", 9)).toBe(false);
   expect(waiters.join(stamp("s", 1, 2), "another session of that name", 9)).toBe(false);
-  expect(replies(waiters.take(15))).toEqual(["again 5", "again 5", "first"]);
   expect(replies(waiters.take(11))).toEqual(["again 1", "first"]);
   expect(waiters.join(stamp("s", 1), "late", 9)).toBe(false);
-  expect(waiters.count).toBe(4);
+  expect(waiters.count).toBe(7);
+  for (const index of [12, 13, 14]) waiters.take(index);
+  expect(replies(waiters.take(15))).toEqual(["again 5", "again 5", "first"]);
 });
 
 test("a waiter is answered once after its deadline, and a repeated command can still join its entry", () => {

@@ -27,6 +27,10 @@ export class ChunkPool {
     this.#chunksMax = Math.floor(bytesMax / chunkBytes);
   }
 
+  clear(): void {
+    this.#free.length = 0;
+  }
+
   take(): SharedArrayBuffer {
     return this.#free.pop() ?? new SharedArrayBuffer(chunkBytes);
   }

@@ -62,6 +62,10 @@ export class LeafPool {
     this.#slabsMax = Math.floor(bytesMax / slabBytes);
   }
 
+  clear(): void {
+    this.#free.length = 0;
+  }
+
   take(): LeafSlab {
     return this.#free.pop() ?? new LeafSlab(false);
   }

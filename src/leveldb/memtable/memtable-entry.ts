@@ -6,7 +6,7 @@
  * `record` is the value with its metadata (record.ts). `sequenceLow` and `sequenceHigh` are the halves of the sequence
  * number. `key` and `record` are laid out as on disk. `stamp` is the memtable's write counter when the entry was made.
  */
-import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import { type Bytes, copyBetween } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
 import type { ShownRow } from "../read/shown-row.ts";
 import { isTombstoneAt, type MutableLife, readLife, readStored, valueStart } from "../record.ts";
@@ -66,11 +66,7 @@ export class EntryMemory {
     const chunk = this.chunks[address >>> offsetBits]!;
     const recordAt = (address & offsetMask) + entryHeaderBytes + words[at]!;
     if (isTombstoneAt(chunk, recordAt)) return undefined;
-    const start = valueStart(chunk, recordAt);
-    const end = recordAt + words[at + 1]!;
-    const value = new Uint8Array(end - start);
-    copyRange(chunk, start, end, value, 0);
-    return value;
+    return copyBetween(chunk, valueStart(chunk, recordAt), recordAt + words[at + 1]!);
   }
 
   /**

@@ -219,7 +219,13 @@ export class MemtableIndex {
       const difference = this.#directory.compare(middle);
       const isBefore =
         difference === 0
-          ? this.#isBefore(this.#leaves[middle]!.addresses[0]!, key, shared + directoryKeyBytes, stamp, sequence)
+          ? this.#isBefore(
+              this.#leaves[middle]!.addresses[0]!,
+              key,
+              shared + directoryKeyBytes,
+              stamp,
+              sequence,
+            )
           : difference < 0;
       if (isBefore) first = middle;
       else last = middle - 1;

@@ -48,6 +48,12 @@ export class MemtablePool {
     this.chunks = new ChunkPool(bytesMax);
     this.leaves = new LeafPool(bytesMax * leavesPart);
   }
+
+  /** Leaves all unused memory to the garbage collector. */
+  clear(): void {
+    this.chunks.clear();
+    this.leaves.clear();
+  }
 }
 
 /**

@@ -1,16 +1,7 @@
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, copyBetween } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
-import {
-  decodeRecord,
-  foldLife,
-  type KeyRecord,
-  type Life,
-  readStored,
-  type StoredRecord,
-  valueOfRecord,
-  withLifetime,
-} from "../record.ts";
+import { foldLife, type KeyRecord, type Life, readStored, valueOfRecord, withLifetime } from "../record.ts";
 import type { Run } from "../run/run.ts";
 import { ShownRow } from "./shown-row.ts";
 
@@ -23,28 +14,37 @@ export interface FoundVersion {
 
 /** Returns the value of a version; undefined if there is no version, or if it is a tombstone. */
 export function valueIn(version: FoundVersion | undefined): Bytes | undefined {
-  return version === undefined ? undefined : valueOfRecord(version.record);
+  if (version === undefined) return undefined;
+  const { record } = version;
+  if (record.length > copiedBytesMax) return valueOfRecord(record);
+  readStored(record, 0, record.length, place);
+  return place.isDeleted ? undefined : copyBetween(record, place.valueStart, place.valueEnd);
 }
+
+/** The engine keeps a byte array up to this length inside of its heap. A view of such an array costs more than a copy. */
+const copiedBytesMax = 1000;
+const place = new ShownRow();
 
 /**
  * Returns a key's current value and metadata. `newestFirst` yields the key's newest version in each memtable and run,
  * and is consumed only until `created` and `count` are known. Returns undefined if the key is missing or deleted.
  */
 export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undefined {
-  let newest: (StoredRecord & { sequence: number }) | undefined;
+  let newest: { -readonly [Field in keyof KeyRecord]: KeyRecord[Field] } | undefined;
   let life: Life | undefined;
-  for (const { sequence, record } of newestFirst) {
-    const decoded = { ...decodeRecord(record), sequence };
-    if (newest === undefined && decoded.isTombstone) return undefined;
-    newest ??= decoded;
-    life = life === undefined ? decoded : foldLife(life, decoded);
+  for (const version of newestFirst) {
+    const { sequence, record } = version;
+    readStored(record, 0, record.length, place);
+    const { created, count, isComplete, isDeleted: isTombstone } = place;
+    if (newest === undefined && isTombstone) return undefined;
+    newest ??= withLifetime({ value: valueIn(version)!, created, modified: sequence, count }, place);
+    const own = { created, count, isComplete, isTombstone, sequence };
+    life = life === undefined ? own : foldLife(life, own);
+    newest.created = life.created;
+    newest.count = life.count;
     if (life.isComplete) break;
   }
-  if (newest === undefined || life === undefined) return undefined;
-  return withLifetime(
-    { value: newest.value, created: life.created, modified: newest.sequence, count: life.count },
-    newest,
-  );
+  return newest;
 }
 
 /**

@@ -18,7 +18,7 @@ export function* newestRows(
     for (const parts of runsOf(files)) sources.push(new RunSource(parts, open));
     for (let first = firstOf(sources); first !== undefined; first = firstOf(sources)) {
       if (!isTombstoneAt(first.bytes, first.keyEnd)) yield first;
-      const key = first.bytes.subarray(first.keyStart, first.keyEnd);
+      const key = first.bytes.slice(first.keyStart, first.keyEnd);
       for (const source of sources)
         while (source.isValid && compareRange(source.bytes, source.keyStart, source.keyEnd, key) === 0)
           source.advance();

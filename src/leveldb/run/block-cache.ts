@@ -1,10 +1,14 @@
-import { pageBlockBytes } from "../../env/tables.ts";
+import { pageBlockBytes, pageBytes } from "../../env/tables.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import type { RowBlock } from "./block.ts";
 
 /** Slots per set of the set-associative block cache. */
 const ways = 4;
 /** The largest number of blocks in one file. */
 const blocksPerFileMax = 2 ** 24;
+
+/** A full set admits one of this many missed blocks. A block that is read often soon gets in, and others cost nothing. */
+const missesPerAdmission = 31;
 
 /**
  * A four-way set-associative cache of verified blocks, keyed by file and block number. A new block evicts the oldest one
@@ -15,18 +19,22 @@ export class BlockCache {
   readonly #sets: number;
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
+  /** For each slot, the memory of its block if the next block may use it again. That ends when `get` hands the block out. */
+  readonly #pages: (Bytes | undefined)[];
   /** For each cache set, the slot (0 to 3) to evict next. */
   readonly #next: Uint8Array;
   readonly #bytesMax: number;
   #bytes = 0;
   /** The slot of `#blocks` to evict next, round-robin, when the cache exceeds `#bytesMax`. */
   #hand = 0;
+  #misses = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
     this.#sets = Math.floor(bytesMax / pageBlockBytes / ways);
     this.#keys = new Float64Array(this.#sets * ways);
     this.#blocks = new Array(this.#sets * ways).fill(undefined);
+    this.#pages = new Array(this.#sets * ways).fill(undefined);
     this.#next = new Uint8Array(this.#sets);
   }
 
@@ -35,15 +43,36 @@ export class BlockCache {
     return this.#bytes;
   }
 
+  /** Returns a cached block, which the caller may keep. */
   get(file: number, block: number): RowBlock | undefined {
-    if (this.#sets === 0) return undefined;
-    const key = file * blocksPerFileMax + block;
-    const first = this.#setOf(file, block) * ways;
-    for (let at = first; at < first + ways; at++) if (this.#keys[at] === key) return this.#blocks[at];
-    return undefined;
+    const at = this.#slotOf(file, block);
+    if (at === -1) return undefined;
+    this.#pages[at] = undefined;
+    return this.#blocks[at];
   }
 
-  add(file: number, block: number, rows: RowBlock): void {
+  /** Returns a cached block that is valid only until the next `admit`. */
+  borrow(file: number, block: number): RowBlock | undefined {
+    const at = this.#slotOf(file, block);
+    return at === -1 ? undefined : this.#blocks[at];
+  }
+
+  /**
+   * Call after a miss. If the block is to be cached, returns a page to read it into: if possible, that of the evicted
+   * block. The garbage collector would let tens of MB of such old pages pile up.
+   */
+  admit(file: number, block: number): Bytes | undefined {
+    if (this.#sets === 0) return undefined;
+    const set = this.#setOf(file, block);
+    const at = set * ways + this.#next[set]!;
+    if (this.#blocks[at] !== undefined && ++this.#misses % missesPerAdmission !== 0) return undefined;
+    const page = this.#pages[at] ?? new Uint8Array(pageBytes);
+    this.#empty(at);
+    return page;
+  }
+
+  /** Caches a block. Pass the `page` from `admit` if the block lies in it, and the caller only borrows the block. */
+  add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);
     if (this.#sets === 0 || bytes > (rows.count === 1 ? pageBlockBytes : this.#bytesMax)) return;
     const set = this.#setOf(file, block);
@@ -57,6 +86,15 @@ export class BlockCache {
     }
     this.#keys[at] = file * blocksPerFileMax + block;
     this.#blocks[at] = rows;
+    this.#pages[at] = page;
+  }
+
+  #slotOf(file: number, block: number): number {
+    if (this.#sets === 0) return -1;
+    const key = file * blocksPerFileMax + block;
+    const first = this.#setOf(file, block) * ways;
+    for (let at = first; at < first + ways; at++) if (this.#keys[at] === key) return at;
+    return -1;
   }
 
   #empty(at: number): void {
@@ -64,6 +102,7 @@ export class BlockCache {
     if (rows === undefined) return;
     this.#bytes -= memoryOf(rows);
     this.#blocks[at] = undefined;
+    this.#pages[at] = undefined;
     this.#keys[at] = -1;
   }
 

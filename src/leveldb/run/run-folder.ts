@@ -62,6 +62,8 @@ export function createStore(disk: Disk, folder: string): void {
  * closes files as the worker reports changes. A file stays open while MANIFEST lists it or a reader uses it.
  */
 export class RunFolder {
+  /** The size of all files that MANIFEST names, in bytes. */
+  fileBytes = 0;
   readonly #tables: Tables;
   readonly #folder: string;
   readonly #cache: BlockCache;
@@ -139,6 +141,7 @@ export class RunFolder {
     const before = filesOf(this.#manifest);
     for (const file of present.values()) if (!this.#open.has(file.number)) this.#openTable(file);
     this.#manifest = manifest;
+    this.fileBytes = present.values().reduce((sum, { bytes }) => sum + bytes, 0);
     this.#runs = manifest.runs.map((state) => new Run(state, (number) => this.#tableOf(number)));
     // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open, because a
     // later MANIFEST will list them.

@@ -1,3 +1,4 @@
+import type { MemoryFor } from "../../env/tables.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RunPart, TableFile } from "../manifest.ts";
 import { type RowBlock, RowPointer } from "./block.ts";
@@ -7,7 +8,7 @@ import type { Table } from "./table.ts";
 
 /**
  * Reads the rows of a run in order, with one file open at a time. Skips the rows before each file's `from` key, which a
- * merge has already moved to another run.
+ * merge has already moved to another run. The bytes of a row stay valid until the second `advance` after it.
  */
 export class RunSource implements RowSource {
   isValid = true;
@@ -18,7 +19,7 @@ export class RunSource implements RowSource {
   #table: Table | undefined;
   #blockNumber = 0;
   #block: RowBlock | undefined;
-  readonly #ahead = new BlocksAhead();
+  #ahead = new BlocksAhead();
   /** Number of rows read so far from the current file. */
   #rows = 0;
 
@@ -83,6 +84,7 @@ export class RunSource implements RowSource {
     this.isValid = part !== undefined;
     if (part === undefined) return;
     this.#rows = 0;
+    this.#ahead = new BlocksAhead(alternatingMemory());
     const table = this.#open(part.file);
     this.#table = table;
     const { from } = part;
@@ -95,4 +97,15 @@ export class RunSource implements RowSource {
     this.#block = table.rowsAhead(blockNumber, this.#ahead);
     table.load(this.#pointer, this.#block, 0);
   }
+}
+
+/** Returns an allocator that uses two buffers in turns, so that a merge leaves no blocks for the garbage collector. */
+function alternatingMemory(): MemoryFor {
+  const buffers = [emptyBytes, emptyBytes];
+  let turn = 0;
+  return (bytes) => {
+    turn = 1 - turn;
+    if (buffers[turn]!.length !== bytes) buffers[turn] = new Uint8Array(bytes);
+    return buffers[turn]!;
+  };
 }

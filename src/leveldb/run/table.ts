@@ -1,6 +1,14 @@
-import type { Table as TableBlocks, Tables } from "../../env/tables.ts";
+import { pageBytes, type Table as TableBlocks, type Tables } from "../../env/tables.ts";
 import { assert } from "../../lib/assert.ts";
-import { type Bytes, compareBytes, emptyBytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
+import {
+  type Bytes,
+  compareBytes,
+  copyBetween,
+  emptyBytes,
+  equalBytes,
+  fromUtf8Strict,
+  toHex,
+} from "../../lib/bytes.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { corruption } from "../corruption.ts";
@@ -14,6 +22,10 @@ import type { BlocksAhead } from "./blocks-ahead.ts";
 import { mayContain } from "./bloom-filter.ts";
 import { rowsOf } from "./packed-block.ts";
 import { decodeFooter, metaBlocks, type TableFooter } from "./table-footer.ts";
+
+/** The memory for a block that is read for one key and not cached. All tables of a thread share it. */
+const sharedPage = new Uint8Array(pageBytes);
+const lendSharedPage = (): Bytes => sharedPage;
 
 /** A version of a key in a file. */
 export interface StoredVersion {
@@ -219,16 +231,32 @@ export class Table {
   #find(key: Bytes, sequence: number, fillCache: boolean): StoredVersion | undefined {
     const pointer = this.#pointer;
     let at = this.#blockOf(key, sequence, pointer);
-    let block = this.rows(at, fillCache);
+    let block = this.#borrowRows(at, fillCache);
     let row = this.lowerBound(block, pointer, key, sequence);
     if (row === block.count) {
       if (++at === this.footer.dataBlocks) return undefined;
-      block = this.rows(at, fillCache);
+      block = this.#borrowRows(at, fillCache);
       row = 0;
     }
     this.load(pointer, block, row);
     if (pointer.compareKey(key) !== 0 || pointer.sequence > sequence) return undefined;
-    return { sequence: pointer.sequence, record: pointer.record() };
+    // A block that is longer than a page has memory of its own. So a large value needs no copy.
+    const { bytes, keyEnd, recordEnd } = pointer;
+    const record = bytes.length > pageBytes ? pointer.record() : copyBetween(bytes, keyEnd, recordEnd);
+    return { sequence: pointer.sequence, record };
+  }
+
+  /** Like `rows`, but the block is valid only until the next call of this method for any table. */
+  #borrowRows(block: number, fillCache: boolean): RowBlock {
+    const { number } = this.file;
+    const cached = this.#cache?.borrow(number, block);
+    if (cached !== undefined) return cached;
+    const page = fillCache ? this.#cache?.admit(number, block) : undefined;
+    const bytes = this.#blocks.blocks(block, 1, page === undefined ? lendSharedPage : () => page)[0]!;
+    const rows = this.#checkRows(block, bytes);
+    if (page !== undefined)
+      this.#cache?.add(number, block, rows, rows.bytes.length > pageBytes ? undefined : page);
+    return rows;
   }
 
   /**

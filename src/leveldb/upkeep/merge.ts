@@ -4,18 +4,19 @@
  *
  * A record's version count (record.ts) may cover only its own source, so the merge also adds up the counts of each key.
  */
-import { type Bytes, concatBytes, copyRange } from "../../lib/bytes.ts";
+import { type Bytes, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 import {
   completeInPlace,
-  decodeRecord,
-  encodeRecord,
+  copyWithLife,
   foldLife,
   isCompleteAt,
   isTombstoneAt,
   isTombstoneRecord,
-  type Life,
+  lifeGrowthBytesMax,
+  type MutableLife,
+  readLife,
   tombstoneRecord,
 } from "../record.ts";
 import { isInRange, type Retention } from "../retention.ts";
@@ -67,7 +68,7 @@ class HeapEntry {
 }
 
 /** The newest version of the current key in one source. */
-interface NewestInLayer extends Life {
+interface NewestInLayer extends MutableLife {
   /** The number of the source; 0 is the newest source. */
   readonly layer: number;
   readonly sequence: number;
@@ -76,9 +77,8 @@ interface NewestInLayer extends Life {
 
 /** The merge's progress within a key that has several versions. Such a key may take more than one `step`. */
 interface OpenKey {
-  readonly bytes: Bytes;
-  readonly start: number;
-  readonly end: number;
+  /** A copy of the key, because a source reuses its memory. */
+  readonly key: Bytes;
   /** The history floor for this key; Infinity if only the newest version is kept. */
   readonly floor: number;
   /**
@@ -100,6 +100,7 @@ export class Merge {
   readonly #rules: MergeRules;
   /** Scratch buffer for a row that the merge modifies. Reusing it is safe, because `RowSink.add` copies the row. */
   #scratch = new Uint8Array(1024);
+  readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
   /** A binary heap of the sources: the smallest key first, and for equal keys the newest source first. */
   readonly #heap: HeapEntry[] = [];
   #open: OpenKey | undefined;
@@ -167,8 +168,7 @@ export class Merge {
     if (isTombstoneAt(bytes, keyEnd)) return;
     if (isCompleteAt(bytes, keyEnd)) return sink.add(bytes, keyStart, keyEnd, recordEnd, sequence);
     const length = recordEnd - keyStart;
-    if (length > this.#scratch.length) this.#scratch = new Uint8Array(2 * length);
-    copyRange(bytes, keyStart, recordEnd, this.#scratch, 0);
+    copyRange(bytes, keyStart, recordEnd, this.#scratchFor(length), 0);
     completeInPlace(this.#scratch, keyEnd - keyStart);
     sink.add(this.#scratch, 0, keyEnd - keyStart, length, sequence);
   }
@@ -205,24 +205,29 @@ export class Merge {
     for (const entry of this.#heap) {
       if (entry.layer === layer || !isSameKey(entry, bytes, start, end)) continue;
       const { source } = entry;
-      newest.push(newestOf(entry.layer, source.bytes, source.keyEnd, source.recordEnd, source.sequence));
+      let at = newest.length;
+      for (; newest[at - 1]!.layer > entry.layer; at--) newest[at] = newest[at - 1]!;
+      newest[at] = newestOf(entry.layer, source.bytes, source.keyEnd, source.recordEnd, source.sequence);
     }
-    newest.sort((a, b) => a.layer - b.layer);
-    const below: (NewestInLayer | undefined)[] = [];
+    const below = new Array<NewestInLayer | undefined>(newest[newest.length - 1]!.layer + 1);
     let older: NewestInLayer | undefined;
     for (let at = newest.length - 1; at >= 0; at--) {
       const own = newest[at]!;
       below[own.layer] = older;
-      older = older !== undefined || isBottom ? { ...own, ...foldLife(own, older) } : own;
+      const { created, count, isComplete } = older !== undefined || isBottom ? foldLife(own, older) : own;
+      own.created = created;
+      own.count = count;
+      own.isComplete = isComplete;
+      older = own;
     }
-    return { bytes, start, end, floor, below, previous: Infinity, waiting: [] };
+    return { key: copyBetween(bytes, start, end), floor, below, previous: Infinity, waiting: [] };
   }
 
   /** Merges up to `versionsPerStepMax` further versions of the key `open`. Returns how many it consumed. */
   #continueKey(sink: RowSink, open: OpenKey): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];
-      if (head === undefined || !isSameKey(head, open.bytes, open.start, open.end)) {
+      if (head === undefined || !isSameKey(head, open.key, 0, open.key.length)) {
         this.#open = undefined;
         return count;
       }
@@ -252,8 +257,8 @@ export class Merge {
     // see this version any more.
     const isSeen = previous === Infinity || (sequence < previous && previous > open.floor);
     open.previous = sequence;
-    if (!isSeen || this.#isDropped(open.bytes, open.start, open.end, sequence)) return;
-    const keyStart = keyEnd - (open.end - open.start);
+    if (!isSeen || this.#isDropped(open.key, 0, open.key.length, sequence)) return;
+    const keyStart = keyEnd - open.key.length;
     if (isTombstoneRecord(bytes, keyEnd, recordEnd)) {
       if (this.#rules.isBottom) waiting.push(sequence);
       else sink.add(bytes, keyStart, keyEnd, recordEnd, sequence);
@@ -263,15 +268,21 @@ export class Merge {
     const below = open.below[layer];
     if (isCompleteAt(bytes, keyEnd) || (below === undefined && !this.#rules.isBottom))
       return sink.add(bytes, keyStart, keyEnd, recordEnd, sequence);
-    const record = decodeRecord(bytes.subarray(keyEnd, recordEnd));
-    const changed = encodeRecord({ ...record, ...foldLife(record, below) });
-    const row = concatBytes([open.bytes.subarray(open.start, open.end), changed]);
-    sink.add(row, 0, row.length - changed.length, row.length, sequence);
+    readLife(bytes, keyEnd, recordEnd, this.#life);
+    const row = this.#scratchFor(recordEnd - keyStart + lifeGrowthBytesMax);
+    copyRange(bytes, keyStart, keyEnd, row, 0);
+    const end = copyWithLife(bytes, keyEnd, recordEnd, foldLife(this.#life, below), row, open.key.length);
+    sink.add(row, 0, open.key.length, end, sequence);
   }
 
-  #addWaiting(sink: RowSink, { bytes, start, end, waiting }: OpenKey): void {
-    const row = concatBytes([bytes.subarray(start, end), tombstoneRecord]);
-    for (const sequence of waiting) sink.add(row, 0, end - start, row.length, sequence);
+  #scratchFor(length: number): Bytes {
+    if (length > this.#scratch.length) this.#scratch = new Uint8Array(2 * length);
+    return this.#scratch;
+  }
+
+  #addWaiting(sink: RowSink, { key, waiting }: OpenKey): void {
+    const row = concatBytes([key, tombstoneRecord]);
+    for (const sequence of waiting) sink.add(row, 0, key.length, row.length, sequence);
     waiting.length = 0;
   }
 
@@ -312,7 +323,8 @@ function isBefore(a: HeapEntry, b: HeapEntry): boolean {
 }
 
 function compareKeys(a: RowSource, b: RowSource): number {
-  const [aBytes, bBytes, aStart, bStart] = [a.bytes, b.bytes, a.keyStart, b.keyStart];
+  const { bytes: aBytes, keyStart: aStart } = a;
+  const { bytes: bBytes, keyStart: bStart } = b;
   const aLength = a.keyEnd - aStart;
   const bLength = b.keyEnd - bStart;
   const limit = Math.min(aLength, bLength);
@@ -339,6 +351,8 @@ function newestOf(
   recordEnd: number,
   sequence: number,
 ): NewestInLayer {
-  const { created, count, isComplete, isTombstone } = decodeRecord(bytes.subarray(recordStart, recordEnd));
-  return { layer, sequence, created, count, isComplete, isTombstone };
+  const isTombstone = isTombstoneAt(bytes, recordStart);
+  const newest = { layer, sequence, created: 0, count: 0, isComplete: false, isTombstone };
+  readLife(bytes, recordStart, recordEnd, newest);
+  return newest;
 }

@@ -111,7 +111,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.requestVote:
       return {
         kind: "request-vote",
-        from, to, term,
+        from,
+        to,
+        term,
         preVote: readFlag(reader),
         isTransfer: readFlag(reader),
         last: readId(reader),
@@ -119,7 +121,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.requestVoteReply:
       return {
         kind: "request-vote-reply",
-        from, to, term,
+        from,
+        to,
+        term,
         preVote: readFlag(reader),
         granted: readFlag(reader),
         timeMs: readTime(reader),
@@ -129,7 +133,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
       const commit = readIndex(reader);
       return {
         kind: "append-entries",
-        from, to, term,
+        from,
+        to,
+        term,
         prev,
         commit,
         entries: readEntries(reader, prev, envelope),
@@ -139,7 +145,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
       const accepted = readFlag(reader);
       return {
         kind: "append-entries-reply",
-        from, to, term,
+        from,
+        to,
+        term,
         accepted,
         index: readIndex(reader),
         hint: readId(reader),
@@ -148,7 +156,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.heartbeat:
       return {
         kind: "heartbeat",
-        from, to, term,
+        from,
+        to,
+        term,
         commit: readIndex(reader),
         context: reader.varint(),
         timeMs: readTime(reader),
@@ -157,7 +167,9 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
     case method.heartbeatReply:
       return {
         kind: "heartbeat-reply",
-        from, to, term,
+        from,
+        to,
+        term,
         context: reader.varint(),
         timeMs: readTime(reader),
         revisionInUse: reader.remaining > 0 ? readRevision(reader) : undefined,
