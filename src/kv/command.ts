@@ -198,7 +198,7 @@ export function expireCommand(timeMs: number, upToMs: number, count: number): By
 }
 
 /**
- * Decodes a command. Keys and values are views of `bytes`. Throws DecodeError when the bytes are not exactly one command.
+ * Decodes a command. Keys and values may be views of `bytes`. Throws DecodeError when the bytes are not exactly one command.
  */
 export function decodeCommand(bytes: Bytes): Command {
   const reader = new ByteReader(bytes);

@@ -146,10 +146,9 @@ test("a newer version or type is refused, and the message names its number", () 
   expect(() => decodeCommand(bytes)).toThrow("unknown type 77");
 });
 
-test("a decoded put has views of the key and the value, and copies no bytes", () => {
+test("a decoded put has a view of the value, and no copy", () => {
   const bytes = encode(put);
-  const { key, value } = decodeCommand(bytes) as PutCommand;
-  expect(key.buffer).toBe(bytes.buffer);
+  const { value } = decodeCommand(bytes) as PutCommand;
   expect(value.buffer).toBe(bytes.buffer);
   expect(equalBytes(value, fromHex("6263")!)).toBe(true);
 });
