@@ -81,8 +81,14 @@ export class BunDisk implements Disk {
     attempt(`rename to "${to}"`, from, () => fs.renameSync(from, to));
   }
 
-  remove(path: string): void {
-    attempt("remove", path, () => fs.rmSync(path, { force: true }));
+  remove(path: string, freeing: "now" | "soon" = "now"): void {
+    // The kernel frees the space of a removed file when its last descriptor is closed.
+    const descriptor = freeing === "soon" ? openIfPossible(path) : undefined;
+    try {
+      attempt("remove", path, () => fs.rmSync(path, { force: true }));
+    } finally {
+      if (descriptor !== undefined) fs.close(descriptor, () => {});
+    }
   }
 
   syncFolder(path: string): void {
@@ -201,6 +207,14 @@ class BunFile implements DiskFile {
   #closeDescriptors(): void {
     fs.closeSync(this.#descriptor);
     if (this.#durable !== undefined) fs.closeSync(this.#durable);
+  }
+}
+
+function openIfPossible(path: string): number | undefined {
+  try {
+    return fs.openSync(path, "r");
+  } catch {
+    return undefined;
   }
 }
 

@@ -4,6 +4,7 @@
  * Messages go through MessagePorts, and are also counted in shared memory, so that a thread can block on `Atomics.wait`
  * until one arrives. Another counter shows whether the worker makes progress.
  */
+import { edenGC } from "bun:jsc";
 import { setPriority } from "node:os";
 import {
   MessageChannel,
@@ -52,7 +53,7 @@ const restMsMax = 50;
  * shared message counter.
  */
 const countedMs = 0.1;
-/** A worker forces a garbage collection each time it has worked for this many ms. One collection takes a few ms. */
+/** A worker collects its young garbage each time it has worked for this many ms. */
 const collectEveryMs = 50;
 
 const endMessage = "end";
@@ -252,14 +253,14 @@ class Server {
   }
 
   /**
-   * Forces a garbage collection after every `collectEveryMs` of work. A worker's I/O buffers lie outside the JavaScript
-   * heap, so hundreds of MB would pile up before the collector ran by itself.
+   * Collects young garbage after every `collectEveryMs` of work. A worker's I/O buffers lie outside the JavaScript
+   * heap, so hundreds of MB would pile up before the collector ran by itself. A full collection would take several ms.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;
     if (this.#uncollectedMs < collectEveryMs) return;
     this.#uncollectedMs = 0;
-    Bun.gc(true);
+    edenGC();
   }
 
   #receive(message: unknown): void {

@@ -27,8 +27,11 @@ export interface Disk {
   open(path: string, mode: "create" | "write" | "read"): DiskFile;
   /** Renames a file. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
-  /** Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. */
-  remove(path: string): void;
+  /**
+   * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. With `freeing` set to
+   * "soon", the name goes at once, and the slow freeing of the space may continue beside the event loop.
+   */
+  remove(path: string, freeing?: "now" | "soon"): void;
   /** Makes all new names, renames and removals in this folder durable. */
   syncFolder(path: string): void;
   /**

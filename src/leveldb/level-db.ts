@@ -50,7 +50,8 @@ const sealedMax = 2;
 /** With `autoFlush`: number of written bytes after which the store checks whether to pause the writer. */
 const pauseEveryBytes = 256 * 1024;
 const pauseMsMax = 4;
-const fileBytesPerMemtableByte = 64;
+/** A growing memtable is smaller than the files of the store by this factor. */
+const filesPerMemtable = 64;
 
 export class LevelDB {
   readonly #upkeep: UpkeepThread;
@@ -155,7 +156,8 @@ export class LevelDB {
   /** Whether the memtable is full: the owner should call `seal` or `flush`. The store still accepts writes. */
   get isFull(): boolean {
     const { bytes, isNearLimit } = this.#memtable;
-    return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= this.#usualBytes && !this.isSealed);
+    const usualBytes = Math.max(this.#memtableBytesMin, this.#upkeep.runs.fileBytes / filesPerMemtable);
+    return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= usualBytes && !this.isSealed);
   }
 
   /** Whether `seal` may be called now: fewer than two sealed memtables wait for the worker. */
@@ -499,11 +501,6 @@ export class LevelDB {
     this.#views.clear();
     // A worker that does not stop may still change the folder, so the folder stays locked while this process lives.
     if (this.#upkeep.close()) this.#lock.release();
-  }
-
-  /** The size at which a memtable is full while the worker keeps up. */
-  get #usualBytes(): number {
-    return Math.max(this.#memtableBytesMin, this.#upkeep.runs.fileBytes / fileBytesPerMemtableByte);
   }
 
   get #sealedBytes(): number {

@@ -29,9 +29,9 @@ export class WriteSlot {
     if (this.#current !== undefined) this.#ticks++;
   }
 
-  begin(content: Omit<Write, "id">): Write {
+  begin({ hardState, start, entries }: Omit<Write, "id">): Write {
     assert(this.#current === undefined, "one write is under way at a time");
-    this.#current = { id: ++this.#count, ...content };
+    this.#current = { id: ++this.#count, hardState, start, entries };
     this.#ticks = 0;
     return this.#current;
   }

@@ -246,7 +246,7 @@ export class Persister implements LogView {
     if (!this.#mayCompact(keep)) return false;
     const dropped = this.#map.dropFirst();
     try {
-      this.#remove([dropped]);
+      this.#remove([dropped], "soon");
     } catch (error) {
       this.#fail(error as Error);
     }
@@ -307,10 +307,11 @@ export class Persister implements LogView {
     this.#remove(replaced);
   }
 
-  #remove(segments: readonly StoredSegment[]): void {
+  #remove(segments: readonly StoredSegment[], freeing: "now" | "soon" = "now"): void {
     this.#files.remove(
       this.#folder,
       segments.map(({ path }) => path),
+      freeing,
     );
   }
 

@@ -68,11 +68,11 @@ export class SegmentFiles {
    * harmless for superseded segments. Compaction must delete one file per call, oldest first, or a crash could leave a gap
    * in the log, which recovery rejects.
    */
-  remove(folder: string, paths: readonly string[]): void {
+  remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
     for (const path of paths) {
       this.#files.get(path)?.close();
       this.#files.delete(path);
-      this.#disk.remove(path);
+      this.#disk.remove(path, freeing);
     }
     if (paths.length > 0) this.#disk.syncFolder(folder);
   }

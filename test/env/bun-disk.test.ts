@@ -86,7 +86,9 @@ test("a list has only files, in order, and a missing folder or file is not an er
   for (const name of ["b", "a", "C"]) disk.open(join(folder, name), "create").close();
   expect(disk.list(folder)).toEqual(["C", "a", "b"]);
   disk.rename(join(folder, "a"), join(folder, "d"));
-  disk.remove(join(folder, "b"));
+  disk.remove(join(folder, "b"), "soon");
+  expect(disk.exists(join(folder, "b"))).toBe(false);
+  disk.remove(join(folder, "b"), "soon");
   disk.remove(join(folder, "b"));
   expect(disk.list(folder)).toEqual(["C", "d"]);
   expect(disk.exists(join(folder, "d"))).toBe(true);

@@ -54,3 +54,16 @@ test("a block larger than a page is not kept, and a cache without room keeps not
   none.add(1, 0, blockOf());
   expect([none.get(1, 0), none.bytes]).toEqual([undefined, 0]);
 });
+
+test("a full cache admits few blocks, into the pages of evicted blocks that no reader has kept", () => {
+  const cache = new BlockCache(4 * pageBlockBytes);
+  const pages: Uint8Array[] = [];
+  for (let block = 0; block < 100; block++) {
+    const page = cache.admit(1, block);
+    if (page === undefined) continue;
+    pages.push(page);
+    cache.add(1, block, blockOf(), page);
+    expect(block === 1 ? cache.get(1, block) : cache.borrow(1, block)).toBeDefined();
+  }
+  expect(pages.map((page) => pages.indexOf(page))).toEqual([0, 1, 2, 3, 0, 5, 2]);
+});

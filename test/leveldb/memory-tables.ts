@@ -1,5 +1,6 @@
 import type { Disk, DiskFile } from "../../src/env/disk.ts";
 import type { FoundBlock, Table, TableBuilder, Tables } from "../../src/env/tables.ts";
+import { pageBytes } from "../../src/env/tables.ts";
 import { assert } from "../../src/lib/assert.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../src/lib/codec.ts";
@@ -44,9 +45,15 @@ export class MemoryTables implements Tables {
     };
     return {
       block: read,
-      blocks: (number, most) => {
+      blocks: (number, most, memoryFor) => {
         const count = Math.max(1, Math.min(most, blocks.length - number));
-        return Array.from({ length: count }, (_, at) => read(number + at));
+        const memory = memoryFor?.(count * pageBytes).fill(0xee);
+        return Array.from({ length: count }, (_, at) => {
+          const block = read(number + at);
+          if (memory === undefined || block.length > pageBytes) return block;
+          memory.set(block, at * pageBytes);
+          return memory.subarray(at * pageBytes, at * pageBytes + block.length);
+        });
       },
       close: () => {
         isOpen = false;

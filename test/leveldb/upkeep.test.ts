@@ -180,3 +180,18 @@ test("a store with few writes frees space that it would keep during many writes"
   expect(bytes()).toBeLessThan(0.85 * before);
   twin.check();
 });
+
+test("a memtable is full early while the store is small and the worker keeps up", () => {
+  const db = new TextStore({ memtableBytesMin: 2000, memtableBytesMax: 400_000 });
+  let keys = 0;
+  const putsUntilFull = () => {
+    const before = keys;
+    while (!db.store.isFull) db.put(keyOf(keys++), "v".repeat(1000));
+    db.seal();
+    return keys - before;
+  };
+  expect(putsUntilFull()).toBe(2);
+  expect(putsUntilFull()).toBeWithin(350, 400);
+  db.workers.settle();
+  expect(putsUntilFull()).toBeWithin(5, 12);
+});
