@@ -77,6 +77,15 @@ export function parseCommandLine<Command extends Syntax>(
   return { kind: "call", command, call: { settings, positionals: rest, flags, ...(program && { program }) } };
 }
 
+/** Returns the flags of a line by name, with their values. Never throws, so it also tells how to report a wrong line. */
+export function flagsIn(
+  args: readonly string[],
+  commands: readonly Syntax[],
+): Map<string, string | undefined> {
+  const { given } = tokenize(args, [...globalFlags, ...commands.flatMap(({ flags }) => flags)]);
+  return new Map(given.map(({ name, value }) => [name, value]));
+}
+
 /**
  * Returns the command whose name is at the start of `words`. When `words` is only the first word of several commands,
  * such as `member`, returns all of these commands. Throws a UsageError when there is no such command.
@@ -213,7 +222,7 @@ function tokenize(
     }
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
-    if (token.kind === "option" && /^-\d/.test(args[token.index]!)) {
+    if (token.kind === "option" && /^-\.?\d/.test(args[token.index]!)) {
       // Treat a negative number as one positional argument. `parseArgs` reports -12 as two flags, -1 and -2, with one
       // index.
       if (numberAt !== token.index) positionals.push(args[token.index]!);

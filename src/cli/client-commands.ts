@@ -72,11 +72,3 @@ export const clusterCommands: readonly Command[] = [
 
 /** The commands for users, roles and their permissions. */
 export const accessCommands: readonly Command[] = [...userCommands, ...roleCommands, ...authCommands];
-
-/** The commands that are also available at the interactive prompt of `repl` and `dev`. */
-export const clientCommands: readonly Command[] = [
-  ...keyCommands,
-  ...lifetimeCommands,
-  ...clusterCommands,
-  ...accessCommands,
-];

@@ -1,13 +1,16 @@
-import { parseCommandLine } from "./args.ts";
+import { flagsIn, parseCommandLine } from "./args.ts";
 import { authResetCommand } from "./auth/reset.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
-import type { Command, Context } from "./context.ts";
+import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
-import { describeError, exitStatus, exitStatusOf } from "./exit-status.ts";
-import { type CommandGroup, generalHelp, helpOn, makeHelpCommand } from "./help.ts";
+import { exitStatus, exitStatusOf } from "./exit-status.ts";
+import { generalHelp, helpCommand, helpOn } from "./help.ts";
 import { electCommand } from "./lock/elect.ts";
 import { lockCommand } from "./lock/lock.ts";
+import { completionCommand } from "./manual/completion.ts";
+import { manCommand } from "./manual/man.ts";
+import { stderrFor, tellError, tellProblem } from "./messages.ts";
 import { replCommand } from "./prompt/repl.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";
@@ -16,7 +19,7 @@ import { snapshotSaveCommand } from "./snapshot/save.ts";
 import { printVersion, versionCommand } from "./version.ts";
 
 /** All commands, in the order of the help text. */
-const groups: readonly CommandGroup[] = [
+export const groups: readonly CommandGroup[] = [
   { title: "Start", commands: [devCommand, serverCommand, replCommand] },
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
@@ -32,29 +35,35 @@ const groups: readonly CommandGroup[] = [
       authResetCommand,
     ],
   },
-  { title: "Other", commands: [versionCommand, makeHelpCommand(() => groups)] },
+  { title: "Other", commands: [completionCommand, manCommand, versionCommand, helpCommand] },
 ];
 
 export const commands: readonly Command[] = groups.flatMap((group) => group.commands);
 
 /** Runs a command line and returns its exit status. Errors are written to stderr; the promise never rejects. */
 export async function runCommandLine(context: Context, args: readonly string[]): Promise<number> {
+  const format = flagsIn(args, commands).get("output") === "json" ? "json" : "plain";
+  const formatted = { ...context, stderr: stderrFor(format, context.stderr) };
   try {
     const parsed = parseCommandLine(args, commands);
     switch (parsed.kind) {
       case "call":
-        return await parsed.command.run(context, parsed.call);
+        return await parsed.command.run(
+          parsed.command.isShellOnly ? context : formatted,
+          parsed.call,
+          groups,
+        );
       case "version":
         return printVersion(context, parsed.settings.format);
       case "help":
-        context.stdout.write(helpOn(parsed.topic, groups));
+        context.stdout.write(helpOn(parsed.topic, groups, format));
         return exitStatus.done;
       case "nothing":
-        context.stderr.write(generalHelp(groups));
+        tellProblem(formatted, "USAGE", generalHelp(groups).trimEnd());
         return exitStatus.usage;
     }
   } catch (error) {
-    context.stderr.write(`${describeError(error)}\n`);
+    tellError(formatted, error);
     return exitStatusOf(error);
   }
 }

@@ -105,6 +105,7 @@ export type Client = Pick<
   | "close"
 > & {
   snapshot(options?: SnapshotOptions): Promise<SnapshotSource>;
+  duplicate(): Client;
 };
 
 /**
@@ -139,6 +140,8 @@ export interface Output {
   /** Whether the terminal prints control sequences as text instead of obeying them (TERM=dumb). */
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
+  /** Set when this output turns texts into JSON (messages.ts): the output behind it, which writes texts unchanged. */
+  readonly plain?: Output;
   /**
    * Like `write`, with backpressure: resolves with true when `data` has been flushed, and with false when the write
    * failed, for example because the reader closed the pipe. Do not modify `data` before the promise resolves.
@@ -192,8 +195,19 @@ export interface Command extends Syntax {
   /** The long description that `--help` prints below the summary. Lines have at most 120 columns. */
   readonly details?: string;
   readonly examples: readonly string[];
-  /** Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure. */
-  run(context: Context, call: Call): Promise<number>;
+  /** Whether the prompt lacks this command, because it takes over the process and its stderr, or serves the shell. */
+  readonly isShellOnly?: true;
+  /**
+   * Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure.
+   * `groups` has all commands, for help, the manual, completion and the prompt.
+   */
+  run(context: Context, call: Call, groups: readonly CommandGroup[]): Promise<number>;
+}
+
+/** A titled section of the command list in `kvraft help`. */
+export interface CommandGroup {
+  readonly title: string;
+  readonly commands: readonly Command[];
 }
 
 /** The arguments and flags that the user has given to a command. */

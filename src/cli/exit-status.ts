@@ -91,7 +91,7 @@ function isAboutMembers(error: unknown): boolean {
   return ["ErrMembers", "ErrBehind"].includes(codeOf(error) ?? "");
 }
 
-function codeOf(error: unknown): string | undefined {
+export function codeOf(error: unknown): string | undefined {
   return error instanceof Error && "code" in error ? String(error.code) : undefined;
 }
 

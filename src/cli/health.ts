@@ -4,7 +4,7 @@ import type { Call, Command } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
 import { durationWithUnit } from "./kv/lifetime-flags.ts";
 import { jsonLine } from "./output.ts";
-import { leaderOf } from "./status.ts";
+import { leaderOf, problemsOf } from "./status.ts";
 import { withClient } from "./with-client.ts";
 
 /** With --wait, the pause between two checks. */
@@ -96,8 +96,4 @@ function verdictOn(nodes: readonly NodeStatus[]): Verdict {
     summary: `${answered} of ${members.length} members answer, ${leader.address} leads`,
     problems,
   };
-}
-
-function problemsOf({ address, reachable, error = "no answer" }: NodeStatus): string[] {
-  return reachable ? [] : [error.includes(address) ? error : `${address}: ${error}`];
 }

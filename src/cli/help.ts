@@ -1,44 +1,40 @@
 import { findTopic, globalFlags, isGroup, usageOf } from "./args.ts";
 import { helpList } from "./columns.ts";
-import type { Command, Flag } from "./context.ts";
+import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
+import { jsonLine } from "./output.ts";
 
-/** A titled section of the command list in `kvraft help`. */
-export interface CommandGroup {
-  readonly title: string;
-  readonly commands: readonly Command[];
-}
-
-/**
- * Creates the `help` command. `groups` is a callback because the list of all commands includes `help` itself, and so does
- * not exist yet.
- */
-export function makeHelpCommand(groups: () => readonly CommandGroup[]): Command {
-  return {
-    name: "help",
-    summary: "Show help for kvraft or for a command",
-    usage: "[command]",
-    argumentsMin: 0,
-    argumentsMax: 2,
-    flags: [],
-    examples: ["kvraft help", "kvraft help put", "kvraft help member", "kvraft help member add"],
-    run: async (context, call) => {
-      const words = call.positionals;
-      const commands = groups().flatMap((group) => group.commands);
-      const topic = words.length === 0 ? undefined : findTopic(words, commands);
-      context.stdout.write(helpOn(topic, groups()));
-      return exitStatus.done;
-    },
-  };
-}
+export const helpCommand: Command = {
+  name: "help",
+  summary: "Show help for kvraft or for a command",
+  usage: "[command]",
+  argumentsMin: 0,
+  argumentsMax: 2,
+  flags: [],
+  examples: ["kvraft help", "kvraft help put", "kvraft help member", "kvraft help member add"],
+  run: async (context, { positionals: words, settings }, groups) => {
+    const commands = groups.flatMap((group) => group.commands);
+    const topic = words.length === 0 ? undefined : findTopic(words, commands);
+    context.stdout.write(helpOn(topic, groups, settings.format));
+    return exitStatus.done;
+  },
+};
 
 /** Returns the help text for one command, for a command group such as `member`, or for the whole program. */
 export function helpOn(
   topic: Command | readonly Command[] | undefined,
   groups: readonly CommandGroup[],
+  format: Settings["format"],
 ): string {
+  if (format === "json")
+    return [topic ?? groups.flatMap(({ commands }) => commands)].flat().map(jsonHelp).join("");
   if (topic === undefined) return generalHelp(groups);
   return isGroup(topic) ? groupHelp(topic) : commandHelp(topic);
+}
+
+function jsonHelp({ name, usage, summary, details, flags, examples }: Command): string {
+  const shown = flagRows(flags).map(([flag, text]) => ({ flag: flag.trim(), summary: text }));
+  return jsonLine({ name, usage, summary, details, flags: shown, examples });
 }
 
 /** The help for a group, such as `kvraft help member`. */
@@ -66,6 +62,21 @@ function groupTables(groups: readonly CommandGroup[]): string[] {
   return groups.flatMap(({ title, commands }) => ["", `${title}:`, ...rows.splice(0, commands.length)]);
 }
 
+export const endpointsHelp = [
+  "Without --endpoints, kvraft takes the servers from the first of these that exists: the file of --config, the variable",
+  "KVRAFT_ENDPOINTS, ./kvraft.client.yml, ~/.config/kvraft/client.yml, and 127.0.0.1:5001 to 5003.",
+];
+
+export const exitStatusHelp = [
+  "  0  done",
+  "  1  the answer is no (for example: key not found), or a server stopped because of a fault",
+  "  2  wrong arguments, configuration, file or data folder",
+  "  3  no server accepted the request; nothing was changed",
+  "  4  the server refused the request",
+  "  5  the outcome is unknown: the request may have been carried out, or may still be; or it was carried out, but its",
+  "     output was lost, because stdout took no more data",
+];
+
 /** The text of `kvraft help`. */
 export function generalHelp(groups: readonly CommandGroup[]): string {
   return [
@@ -77,8 +88,7 @@ export function generalHelp(groups: readonly CommandGroup[]): string {
     "Flags of every command:",
     ...flagTable(globalFlags),
     "",
-    "Without --endpoints, kvraft takes the servers from the first of these that exists: the file of --config, the variable",
-    "KVRAFT_ENDPOINTS, ./kvraft.client.yml, ~/.config/kvraft/client.yml, and 127.0.0.1:5001 to 5003.",
+    ...endpointsHelp,
     "",
     "Examples:",
     "  kvraft dev                   start three servers on this machine and open a prompt",
@@ -87,13 +97,7 @@ export function generalHelp(groups: readonly CommandGroup[]): string {
     "  kvraft list                  print all keys and values",
     "",
     "Exit status:",
-    "  0  done",
-    "  1  the answer is no (for example: key not found), or a server stopped because of a fault",
-    "  2  wrong arguments, configuration, file or data folder",
-    "  3  no server accepted the request; nothing was changed",
-    "  4  the server refused the request",
-    "  5  the outcome is unknown: the request may have been carried out, or may still be; or it was carried out, but its",
-    "     output was lost, because stdout took no more data",
+    ...exitStatusHelp,
     "",
     "Help for one command: kvraft help <command>",
     "",
@@ -134,14 +138,17 @@ export function promptHelp(topic: Command | readonly Command[]): string {
 }
 
 function flagTable(flags: readonly Flag[]): string[] {
-  return helpList(
-    flags
-      .filter(({ isHidden }) => !isHidden)
-      .map((flag) => [
-        `${flag.short === undefined ? "    " : `-${flag.short}, `}--${flag.name}${valueText(flag)}`,
-        flag.summary,
-      ]),
-  );
+  return helpList(flagRows(flags));
+}
+
+/** Returns the spelling and the summary of each flag that is meant for people. */
+export function flagRows(flags: readonly Flag[]): [spelling: string, summary: string][] {
+  return flags
+    .filter(({ isHidden }) => !isHidden)
+    .map((flag) => [
+      `${flag.short === undefined ? "    " : `-${flag.short}, `}--${flag.name}${valueText(flag)}`,
+      flag.summary,
+    ]);
 }
 
 function valueText({ value, optionalValue }: Flag): string {

@@ -27,7 +27,12 @@ export function processContext(): Context {
     // source.
     openClient: async (servers, timeoutMs, clusterId, options) => {
       const { clientEndsOf, makeKVClient } = await import("../client/kv-client.ts");
-      return makeKVClient(clientEndsOf(servers), { ...options, timeoutMs, ...(clusterId && { clusterId }) });
+      return makeKVClient(clientEndsOf(servers), {
+        ...options,
+        timeoutMs,
+        failFast: true,
+        ...(clusterId && { clusterId }),
+      });
     },
     ask,
     askSecret,

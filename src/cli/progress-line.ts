@@ -16,7 +16,7 @@ export class ProgressLine {
   #nextMs = 0;
 
   constructor(output: Output) {
-    this.#output = output;
+    this.#output = output.plain ?? output;
   }
 
   /** Redraws the progress line with the result of `text()`. Does nothing within `redrawMs` of the previous redraw. */

@@ -1,10 +1,15 @@
 import type { NodeStatus } from "../client/kv-client.ts";
-import { alignColumns, cellOf } from "./columns.ts";
-import type { Command } from "./context.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import type { Call, Client, Command, Context } from "./context.ts";
 import { counterTable } from "./counter-table.ts";
 import { exitStatus } from "./exit-status.ts";
+import { untilStopped } from "./interruption.ts";
+import { type Column, narrowTable } from "./narrow-table.ts";
 import { jsonLine, roundedSize } from "./output.ts";
 import { withClient } from "./with-client.ts";
+
+const watchEveryMs = 1000;
+const clearScreen = "\x1b[H\x1b[J";
 
 export const statusCommand: Command = {
   name: "status",
@@ -12,42 +17,57 @@ export const statusCommand: Command = {
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
-  flags: [{ name: "debug", summary: "show how well each server batches its work" }],
+  flags: [
+    { name: "watch", summary: "show the state each second, until Ctrl-C" },
+    { name: "debug", summary: "show how well each server batches its work" },
+  ],
   details: [
-    "Prints a table with one line for each server. An unknown value is shown as -. The columns:",
+    "Prints a table with a row for each server, then their problems, and what the columns mean. An unknown value is",
+    "shown as -. NAME appears when a server has a name, and LEVEL during an upgrade. The roles:",
     "",
-    "  COMMIT   the last log entry that the server knows to be committed",
-    "  APPLIED  the last log entry that the server has applied",
-    "  LAG      how many entries of the leader's log are not known to be on this server's disk",
-    "  STORED   the last log entry whose result is durable in the store (the snapshot)",
-    "  ENTRIES  the first and the last entry in the server's own log",
-    "  LOG      the size of this log",
-    "  LEVEL    the level of the server's state, and the highest level that the server supports, as in 1/2; only during",
-    "           an upgrade, while these numbers differ",
-    "  NAME     the name of the server; only when a server has one",
-    "  STATE    the state of the server, or why it cannot be reached; this column may hold spaces",
+    "  leader       orders all writes",
+    "  follower     copies the log of the leader",
+    "  candidate    asks for votes; a pre-candidate first asks whether it could win",
+    "  waiting      is in no cluster yet",
+    "  unreachable  does not answer; the reason is below the table",
     "",
-    "With -o json, the output also has revisions and the leader's view of each follower.",
+    "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
     "",
     "Exit status:",
     "  0  a leader is reachable",
     "  1  other servers are reachable, but no leader",
     "  3  no server is reachable",
   ].join("\n"),
-  examples: ["kvraft status", "kvraft status -o json"],
+  examples: ["kvraft status", "kvraft status --watch", "kvraft status -o json"],
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
+      if (call.flags.has("watch")) return watchStatus(context, client, call);
       const nodes = await client.status();
-      context.stdout.write(
-        call.settings.format === "json"
-          ? jsonLine({ leader: leaderOf(nodes)?.address ?? null, nodes })
-          : call.flags.has("debug")
-            ? counterTable(nodes)
-            : statusTable(nodes, context.stdout.isTerminal),
-      );
+      context.stdout.write(textOf(nodes, call));
       return statusOf(nodes);
     }),
 };
+
+function textOf(nodes: readonly NodeStatus[], call: Call): string {
+  if (call.settings.format === "json") return jsonLine({ leader: leaderOf(nodes)?.address ?? null, nodes });
+  return call.flags.has("debug") ? counterTable(nodes) : statusTable(nodes);
+}
+
+/** Prints the status again and again, until Ctrl-C or until the reader closes stdout. */
+async function watchStatus(context: Context, client: Client, call: Call): Promise<number> {
+  const { stdout } = context;
+  const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
+  await untilStopped(context, async (signal) => {
+    for (;;) {
+      const text = textOf(await client.status(), call);
+      const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
+      if (!(await stdout.send(toUtf8(heading + text)))) return;
+      const { setTimeout: sleep } = await import("node:timers/promises");
+      await sleep(watchEveryMs, undefined, { signal });
+    }
+  });
+  return exitStatus.done;
+}
 
 /**
  * Returns the leader, or undefined when there is none. After an election, two nodes may both report that they lead. The
@@ -64,70 +84,46 @@ function statusOf(nodes: readonly NodeStatus[]): number {
   return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
 }
 
-const header = [
-  "ADDRESS",
-  "REACHABLE",
-  "ROLE",
-  "TERM",
-  "COMMIT",
-  "APPLIED",
-  "LAG",
-  "STORED",
-  "ENTRIES",
-  "LOG",
-  "LEADER",
-];
-
-/**
- * Formats the table of `kvraft status`, with one row for each server. With `isForPeople`, log sizes are rounded (1.5MiB).
- * The column NAME appears only if a server has a name, and LEVEL only while an upgrade is in progress.
- */
-export function statusTable(nodes: readonly NodeStatus[], isForPeople: boolean): string {
+/** Formats the table of `kvraft status`. The meanings do not name a role, so that `grep leader` finds only the leader. */
+export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
-  // An unreachable node cannot report its name, so take the name from the leader's list of followers.
-  const names = nodes.map(
-    ({ name, address }) => name ?? followers.find((follower) => follower.address === address)?.name,
-  );
-  const hasNames = names.some((name) => name !== undefined);
-  const hasLevels = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);
-  const rows = nodes.map((node, at) => {
-    const logSize =
-      node.logBytes === undefined ? undefined : isForPeople ? roundedSize(node.logBytes) : node.logBytes;
-    const lag = followers.find(({ nodeId }) => nodeId !== undefined && nodeId === node.nodeId)?.lag;
-    const parts = [
-      node.role,
-      node.term,
-      node.commit,
-      node.applied,
-      lag,
-      node.snapshotIndex,
-      boundsOf(node),
-      logSize,
-      node.leader,
-    ];
-    return [
-      node.address,
-      node.reachable ? "yes" : "no",
-      ...parts.map(cellOf),
-      ...(hasLevels ? [cellOf(levelsOf(node))] : []),
-      ...(hasNames ? [cellOf(names[at])] : []),
-      oneLine(node.reachable ? (node.state ?? "-") : (node.error ?? "-")),
-    ];
-  });
-  const optional = [...(hasLevels ? ["LEVEL"] : []), ...(hasNames ? ["NAME"] : [])];
-  return alignColumns([[...header, ...optional, "STATE"], ...rows]);
+  // An unreachable node reports nothing, but the leader knows its name and its lag.
+  const atLeader = ({ nodeId, address }: NodeStatus) =>
+    followers.find((each) => (nodeId === undefined ? each.address === address : each.nodeId === nodeId));
+  const isUpgrade = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);
+  const columns: Column<NodeStatus>[] = [
+    { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
+    { title: "ROLE", cell: ({ reachable, role }) => (reachable ? role : "unreachable") },
+    { title: "TERM", meaning: "the number of the last election", cell: ({ term }) => term },
+    { title: "COMMIT", meaning: "the last log entry that a majority has", cell: ({ commit }) => commit },
+    {
+      title: "APPLIED",
+      meaning: "the last entry that the server has carried out",
+      cell: ({ applied }) => applied,
+    },
+    { title: "LAG", meaning: "how many entries it lacks", cell: (node) => atLeader(node)?.lag },
+    {
+      title: "LOG",
+      meaning: "the size of its log",
+      cell: ({ logBytes }) => logBytes && roundedSize(logBytes),
+    },
+    {
+      title: "LEVEL",
+      meaning: "the feature level in use, and the highest one that it supports",
+      isOptional: true,
+      cell: ({ level, supportedLevel = "-" }) =>
+        isUpgrade && level ? `${level}/${supportedLevel}` : undefined,
+    },
+    { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
+  ];
+  return narrowTable(columns, nodes, nodes.flatMap(problemsOf));
 }
 
-function levelsOf({ level, supportedLevel }: NodeStatus): string | undefined {
-  return level === undefined ? undefined : `${level}/${supportedLevel ?? "-"}`;
-}
-
-/** Returns the first and last index of the Raft log, like `1-42`, or undefined when the log is empty or unknown. */
-function boundsOf({ firstIndex, lastIndex }: NodeStatus): string | undefined {
-  if (firstIndex === undefined || lastIndex === undefined || lastIndex < firstIndex) return undefined;
-  return `${firstIndex}-${lastIndex}`;
-}
-
-function oneLine(text: string): string {
-  return text.replaceAll(/\s+/g, " ").trim();
+/** Returns a sentence for each problem of a server. Each sentence has the address of the server. */
+export function problemsOf(node: NodeStatus): string[] {
+  const { address, error = "no answer" } = node;
+  if (!node.reachable) return [error.includes(address) ? error : `${address}: ${error}`];
+  const problems =
+    node.role === "waiting" ? ["is in no cluster yet; a new cluster needs all of its servers"] : [];
+  return [...problems, ...(node.problems ?? [])].map((problem) => `${address}: ${problem}`);
 }

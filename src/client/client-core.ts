@@ -59,6 +59,7 @@ export class ClientCore {
     this.credentials = Credentials.of(options);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
+    this.search.failsFast = options.failFast === true;
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });

@@ -31,6 +31,11 @@ export interface KVClientOptions extends LoginOptions {
    * addresses of the members cannot be reached, as behind a tunnel. Default: false.
    */
   readonly pinned?: boolean;
+  /**
+   * If nothing listens on any of the ports, a call rejects at once, with the code `Unreachable`. This holds only until the
+   * client has reached a server, so that a running program outlasts a restart of all servers. Default: false.
+   */
+  readonly failFast?: boolean;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */
   readonly env?: ClientEnv;
 }

@@ -188,6 +188,7 @@ export class KVClient extends KeyClient {
   /** Turns users on and off, and makes tokens. */
   readonly auth: Auth;
   readonly #core: ClientCore;
+  readonly #options: KVClientOptions;
   readonly #ownLeases: OwnLeases;
   readonly #spareKeys = new SpareKeys();
   readonly #members: MemberCalls;
@@ -199,6 +200,7 @@ export class KVClient extends KeyClient {
     const core = new ClientCore(ends, options);
     super(core);
     this.#core = core;
+    this.#options = { ...options };
     this.leases = new Leases(core);
     this.users = new Users(core);
     this.roles = new Roles(core);
@@ -380,6 +382,13 @@ export class KVClient extends KeyClient {
       closed();
       throw error;
     }
+  }
+
+  /** Returns a new client with the same options, for the same cluster and all servers that this client knows. */
+  duplicate(): KVClient {
+    const { search, env, timeoutMs } = this.#core;
+    const addresses = search.ends.map(({ address }) => address);
+    return new KVClient(clientEndsOf(addresses, env, this.clusterId), { ...this.#options, timeoutMs });
   }
 
   /**

@@ -18,7 +18,7 @@ export type Outcome = "not-done" | "refused" | "done" | "unknown";
  * - `Deadline`: the time limit of the call has passed
  * - `Aborted`: the signal of the call was aborted
  * - `Closed`: the client was closed
- * - `Unreachable`: no server answered a stale read
+ * - `Unreachable`: no server answered a stale read, or with `failFast` nothing listens on any port
  * - `ErrStale`: servers answered a stale read, but the state of each was too old or had an unknown age
  * - `NotText`: `update` found a value that is not UTF-8 text; use `updateBytes` instead
  * - `Locked`: another program still held the lock after `waitMs`

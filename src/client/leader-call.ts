@@ -188,6 +188,11 @@ export class LeaderCall<T> implements PendingCall {
       search.failed(this.#end!, failure, this.timeoutMs, nowMs),
       this.#deadlineMs - nowMs,
     );
+    const closedPorts = search.takeClosedPorts();
+    if (closedPorts !== undefined) {
+      this.#lastFailure = closedPorts;
+      return this.#receiver.failed(this.#errorOf("Unreachable"));
+    }
     if (waitMs <= 0) return this.begin();
     waiting.add(this);
     this.#pause = clock.after(waitMs, () => this.wake());
@@ -195,7 +200,7 @@ export class LeaderCall<T> implements PendingCall {
 
   #errorOf(code: string): KVError {
     const { name } = this.#request;
-    const why = this.#lastFailure;
+    const why = (code === "Deadline" ? this.#context.search.report : undefined) ?? this.#lastFailure;
     if (this.#openAttempts === 0) return new KVError("not-done", code, `Cannot ${name}: ${why}`);
     return new KVError("unknown", code, `The outcome of the attempt to ${name} is unknown: ${why}`);
   }

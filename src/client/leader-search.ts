@@ -1,6 +1,8 @@
 import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import type { Failure } from "./call-reply.ts";
+import { lastMomentMs } from "./client-limits.ts";
+import { reportFailures } from "./failure-report.ts";
 
 /**
  * The initial and maximum backoff between attempts to find the leader, in ms. The maximum is short so that the client
@@ -30,7 +32,9 @@ const detourAnswersPerDial = 64;
  */
 const selfNamedMax = 5;
 
-export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "code">;
+export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "code"> & {
+  readonly text?: string;
+};
 
 /**
  * Chooses the server for the next attempt, and the pause before it. The search asks the last known leader first. After
@@ -43,6 +47,10 @@ export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "
  * passes them on. This is called a detour.
  */
 export class LeaderSearch {
+  /** The option `failFast` of the client. */
+  failsFast = false;
+  /** The last failure at each server since the last success. */
+  readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
   /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
   readonly #configured: readonly ClientEnd[];
   readonly #dial: (address: Address) => ClientEnd;
@@ -148,6 +156,7 @@ export class LeaderSearch {
     this.#learnFrom(end);
     if (end !== this.current) return;
     if (this.#detour !== undefined) this.#tryLeader(this.#detour.leader);
+    if (this.#failureByEnd.size > 0) this.#failureByEnd.clear();
     this.#failures = 0;
     this.#selfNamed = 0;
     this.#hasHeardMember = false;
@@ -164,7 +173,8 @@ export class LeaderSearch {
    * background.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
-    const { leader, isLate, isDialling = false, code } = failure;
+    const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
+    if (!isLate || timeoutMs > lastMomentMs) this.#failureByEnd.set(end, { code, text });
     for (const each of this.#ends) this.#learnFrom(each);
     if (isLate && !isDialling && timeoutMs < this.#attemptMs / 2) return 0;
     if (end === this.current) {
@@ -193,6 +203,24 @@ export class LeaderSearch {
       if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
     return Math.max(0, this.#notBeforeMs - nowMs);
+  }
+
+  /** Describes the failures of the members for an error message. Undefined unless several members have failed. */
+  get report(): string | undefined {
+    return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
+  }
+
+  /**
+   * With `failsFast`, returns the reason to end a call now: nothing listens on any port. The next call then tries all ports
+   * again. Call this after `failed`.
+   */
+  takeClosedPorts(): string | undefined {
+    if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
+      return undefined;
+    const reason = this.report ?? this.#failureByEnd.get(this.current)!.text;
+    this.#failureByEnd.clear();
+    this.#failures = 0;
+    return reason;
   }
 
   /**

@@ -4,8 +4,9 @@ import { method } from "../rpc/method.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { encodeRequestHead, isStale, withLife } from "../rpc/request.ts";
 import type { CallOptions } from "./call-options.ts";
-import { isDenial, replyOf } from "./call-reply.ts";
+import { type Failure, isDenial, replyOf } from "./call-reply.ts";
 import { attemptTimeoutMs, connectPatienceMs } from "./client-limits.ts";
+import { reportFailures } from "./failure-report.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 import { KVError } from "./kv-error.ts";
 
@@ -43,6 +44,7 @@ export async function readStale<T>(
     body.bytes(bytesOf(key));
   };
   let why = "no server was asked";
+  const failures = new Map<ClientEnd, Failure>();
   let found: string | undefined;
   for (const end of ends) {
     const timeoutMs = Math.min(attemptTimeoutMs, deadline.leftMs());
@@ -51,7 +53,8 @@ export async function readStale<T>(
     const reply = replyOf(result, { read: decode });
     if (reply.kind === "failure") {
       if (isDenial(reply)) throw new KVError("refused", reply.code, reply.text);
-      why = reply.text;
+      failures.set(end, reply);
+      why = reportFailures(ends, failures) ?? reply.text;
       continue;
     }
     const ageMs = reply.ageMs === "unknown" ? undefined : reply.ageMs;

@@ -240,6 +240,9 @@ export class WriteQueue {
     this.#inFlightBytes = 0;
     this.#unsent = this.#queue.first;
     const waitMs = search.failed(end, failure, timeoutMs, clock.monotonicMs());
+    const closedPorts = search.takeClosedPorts();
+    if (closedPorts !== undefined)
+      for (const write of this.#queue) this.#end(write, "Unreachable", closedPorts);
     this.#pause?.cancel();
     this.#pause = clock.after(waitMs, () => {
       this.#pause = undefined;
@@ -339,8 +342,9 @@ export class WriteQueue {
   }
 
   #expire(nowMs: number): void {
+    const why = this.#options.search.report ?? this.#lastFailure;
     for (const write of this.#queue)
-      if (!write.isAbandoned && write.deadlineMs <= nowMs) this.#end(write, "Deadline", this.#lastFailure);
+      if (!write.isAbandoned && write.deadlineMs <= nowMs) this.#end(write, "Deadline", why);
     this.#dropAbandoned();
   }
 

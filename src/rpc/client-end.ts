@@ -99,6 +99,7 @@ export class ClientEnd {
   #attempt: { cancel(): void } | undefined = undefined;
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
+  #isPortClosed = false;
   readonly #silence: Silence;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
@@ -147,6 +148,11 @@ export class ClientEnd {
     this.#cluster = cluster;
     if (this.#connection !== undefined && this.#reply !== undefined && !cluster.admits(this.#reply.clusterId))
       this.disconnect(foreignText(this.#name, this.#reply.clusterId, cluster));
+  }
+
+  /** Whether the last dial found that nothing listens on the port, and no dial has ever succeeded. */
+  get isPortClosed(): boolean {
+    return this.#isPortClosed && this.#reply === undefined;
   }
 
   get isConnected(): boolean {
@@ -357,6 +363,7 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
+    this.#isPortClosed = outcome.kind === "no-listener";
     // An old, unresponsive connection may still be open. If this dial found the port closed or was refused by the server,
     // the old connection will never recover, so drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);

@@ -24,7 +24,11 @@ describe("put, get and delete", () => {
       '{"key":"k","value":"w","created":1,"modified":2,"count":2}\n',
     );
     expect((await world.run("delete", "k", "-o", "json")).out).toBe('{"deleted":1}\n');
-    expect(await world.run("get", "k", "-o", "json")).toEqual({ status: 1, out: "", err: "key not found\n" });
+    expect(await world.run("get", "k", "-o", "json")).toEqual({
+      status: 1,
+      out: "",
+      err: '{"error":{"code":"ErrNoKey","message":"key not found"}}\n',
+    });
   });
 
   test("read from any server with --stale, and show the age", async () => {
@@ -137,13 +141,7 @@ describe("an error", () => {
   ];
   for (const [error, status, message] of golden)
     test(`ends with status ${status}: ${error.message}`, async () => {
-      for (const args of [
-        ["get", "k"],
-        ["put", "k", "v"],
-        ["delete", "k"],
-        ["status"],
-        ["get", "k", "-o", "json"],
-      ]) {
+      for (const args of [["get", "k"], ["put", "k", "v"], ["delete", "k"], ["status"]]) {
         const world = new World();
         world.client.failure = error;
         const result = await world.run(...args, "-e", "a:1");
@@ -196,28 +194,27 @@ describe("status", () => {
     expect(status).toBe(0);
     expect(out).toBe(
       [
-        "ADDRESS         REACHABLE  ROLE      TERM  COMMIT  APPLIED  LAG  STORED  ENTRIES  LOG      LEADER          STATE",
-        "127.0.0.1:5001  yes        leader    3     120     119      -    99      17-121   1572864  127.0.0.1:5001  ready",
-        "127.0.0.1:5002  yes        follower  3     120     119      4    -       -        1572864  127.0.0.1:5001  ready",
-        "127.0.0.1:5003  no         -         -     -       -        -    -       -        -        -               connection refused",
+        "ADDRESS         ROLE         TERM  COMMIT  APPLIED  LAG  LOG",
+        "127.0.0.1:5001  leader       3     120     119      -    1.5MiB",
+        "127.0.0.1:5002  follower     3     120     119      4    1.5MiB",
+        "127.0.0.1:5003  unreachable  -     -       -        -    -",
+        "",
+        "127.0.0.1:5003: connection refused",
+        "",
+        "TERM: the number of the last election. COMMIT: the last log entry that a",
+        "majority has. APPLIED: the last entry that the server has carried out. LAG: how",
+        "many entries it lacks. LOG: the size of its log.",
         "",
       ].join("\n"),
     );
-    world.stdout.isTerminal = true;
-    expect((await world.run("status")).out).toContain("  1.5MiB  127.0.0.1:5001  ready\n");
   });
 
   test("shows the names of servers that have one, also of a server that cannot be reached", async () => {
     const world = new World();
     const followers = [{ nodeId: "c", address: gone.address, name: "gamma" }];
     world.client.nodes = [{ ...leader, name: "alpha", followers }, follower, gone];
-    const rows = (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).slice(-3));
-    expect(rows.slice(0, 4)).toEqual([
-      ["LEADER", "NAME", "STATE"],
-      ["127.0.0.1:5001", "alpha", "ready"],
-      ["127.0.0.1:5001", "-", "ready"],
-      ["-", "gamma", "connection refused"],
-    ]);
+    const rows = (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).at(-1));
+    expect(rows.slice(0, 4)).toEqual(["NAME", "alpha", "-", "gamma"]);
   });
 
   test("shows the levels while a server supports a higher one than its state has", async () => {
@@ -227,11 +224,11 @@ describe("status", () => {
       { ...follower, level: 1, supportedLevel: 2 },
     ];
     const levels = async () =>
-      (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).at(-2));
+      (await world.run("status")).out.split("\n").map((line) => line.split(/ {2,}/).at(-1));
     world.client.nodes = [old, upgraded, gone];
     expect((await levels()).slice(0, 4)).toEqual(["LEVEL", "1/1", "1/2", "-"]);
     world.client.nodes = [old, { ...follower, level: 2, supportedLevel: 2 }];
-    expect((await levels())[0]).toBe("LEADER");
+    expect((await levels())[0]).toBe("LOG");
   });
 
   test("is JSON with -o json", async () => {

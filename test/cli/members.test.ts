@@ -22,6 +22,9 @@ describe("member list", () => {
         "00000000000000a3  127.0.0.1:5003  voter    5000   0",
         "00000000000000a4  127.0.0.1:5004  learner  3800   1200",
         "",
+        "ROLE: whether the member votes, or only receives the data. MATCH: the last log",
+        "entry on its disk. LAG: how many entries it lacks.",
+        "",
       ].join("\n"),
       err: "",
     });
@@ -156,7 +159,7 @@ describe("member remove", () => {
       expect(await world.run("member", "remove", name, "-o", "json")).toEqual({
         status: 0,
         out: '{"promoted":[],"removed":[]}\n',
-        err: `kvraft: 127.0.0.1:5002 was removed already (${id2})\n`,
+        err: `{"note":"127.0.0.1:5002 was removed already (${id2})"}\n`,
       });
   });
 

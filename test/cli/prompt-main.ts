@@ -1,3 +1,4 @@
+import { groups } from "../../src/cli/commands.ts";
 import { processContext } from "../../src/cli/process-context.ts";
 import { runRepl } from "../../src/cli/prompt/repl.ts";
 import type { BatchChange, Scan, ScanOptions } from "../../src/client/kv-client.ts";
@@ -6,13 +7,27 @@ import { ScannedRecord } from "../../src/client/scanned-record.ts";
 import { FakeClient } from "./world.ts";
 
 /**
- * Runs the prompt at a real terminal with a client in memory. `get slow` takes longer than any test waits, and
- * `list endless` has no end. An import of the key `slow` takes one second.
+ * Runs the prompt at a real terminal with a client in memory. `put slow` waits until the client closes, and
+ * `list endless` has no end. An import of the key `slow` takes one second. While the key `down` exists, no
+ * server answers a request for its status.
  */
 class SlowClient extends FakeClient {
-  override async getBytes(key: Uint8Array) {
-    if (Buffer.from(key).toString() === "slow") await Bun.sleep(60_000);
-    return super.getBytes(key);
+  #closed = () => {};
+
+  override async put(key: Uint8Array, value: Uint8Array) {
+    if (Buffer.from(key).toString() !== "slow") return super.put(key, value);
+    await new Promise<void>((resume) => {
+      this.#closed = resume;
+    });
+    throw new KVError("unknown", "Closed", "the client was closed");
+  }
+
+  override async close() {
+    this.#closed();
+  }
+
+  override async status() {
+    return [{ address: "a:1", reachable: (await this.getBytes("down")) === undefined, role: "leader" }];
   }
 
   override async batch(given: Iterable<BatchChange>) {
@@ -39,12 +54,17 @@ async function* endless(): AsyncGenerator<ScannedRecord> {
   }
 }
 
-const status = await runRepl(processContext(), new SlowClient(), {
-  configPath: undefined,
-  endpoints: undefined,
-  timeoutMs: undefined,
-  format: "plain",
-  encoding: "bytes",
-});
+const status = await runRepl(
+  processContext(),
+  new SlowClient(),
+  {
+    configPath: undefined,
+    endpoints: undefined,
+    timeoutMs: undefined,
+    format: "plain",
+    encoding: "bytes",
+  },
+  groups,
+);
 process.stdout.write(`status ${status}\n`);
 process.exit(status);

@@ -113,7 +113,7 @@ describe("at a terminal", () => {
     expect(await second.ended()).toBe(0);
   });
 
-  test("Ctrl-C clears the line, and leaves while a request runs", async () => {
+  test("Ctrl-C clears the line, or ends a request and the lines behind it, but not the prompt", async () => {
     const terminal = new Terminal("");
     await terminal.see(">> ");
     terminal.press("put a wrong");
@@ -126,11 +126,53 @@ describe("at a terminal", () => {
     terminal.press("\x03");
     await terminal.see("(exit or Ctrl-D leaves)\r\n");
     await terminal.see(">> ");
-    terminal.press("get slow\r");
-    await terminal.see("get slow\r");
+    terminal.press("put slow 1\rput a 1\r");
+    await terminal.see("put a 1");
     terminal.press("\x03");
-    await terminal.see("left before the answer came");
-    expect(await terminal.ended()).toBe(130);
+    await terminal.see("kvraft: interrupted; the command may have taken effect, or still may");
+    await terminal.see(">> ");
+    terminal.press("get a\rexit\r");
+    await terminal.see("key not found");
+    expect(await terminal.ended()).toBe(0);
+  });
+
+  test("the prompt warns when no server answers, takes values of several lines, and shortens a value of 1 MB", async () => {
+    const [historyFile, large] = [join(folder, "several"), join(folder, "large")];
+    const terminal = new Terminal(historyFile);
+    await terminal.see("a:1 (leader) >> ");
+    terminal.press("put down 'one\r");
+    await terminal.see(".. ");
+    terminal.press("two'\r");
+    await terminal.see("kvraft: warning: no server answers\r\n  a:1: ");
+    await terminal.see("(not connected) >> ");
+    terminal.press(" put secret 'a\rb'\r get down\r");
+    await terminal.see('"one\\ntwo"\r\n');
+    expect(readFileSync(historyFile, "utf8")).toBe('#kvraft-history\nput down "one\\ntwo"\n');
+    writeFileSync(large, JSON.stringify({ key: "k", value: `${"x".repeat(999_997)}end` }));
+    terminal.press(`import ${large}\rget k\rlist k\rget k --full\r`);
+    await terminal.see("x... (999000 more bytes; --full prints them)\r\n");
+    await terminal.see("x... (999002 more bytes");
+    await terminal.see("xend\r\n");
+    terminal.press("exit\r");
+    expect(await terminal.ended()).toBe(0);
+  });
+
+  test("Ctrl-R finds older and older lines, which Enter runs and other keys edit, and Ctrl-G gives up", async () => {
+    const historyFile = join(folder, "searched");
+    writeFileSync(historyFile, "#kvraft-history\nincrement n 100\nget a\nincrement n 7\nget b\n");
+    const terminal = new Terminal(historyFile);
+    for (const [keys, ...shown] of [
+      ["\x12inc\x12\r", "(search 'inc') increment n 7", "(search 'inc') increment n 100", "\n100\r\n"],
+      ["\x127x\x7f\x050\r", "(not found '7x')", "\n170\r\n"],
+      ["\x12incx\r", "(not found 'incx')", "\n"],
+      ["get \x12inc\x07n\r", "\n170\r\n"],
+      ["exit\r"],
+    ]) {
+      await terminal.see(">> ");
+      terminal.press(keys!);
+      for (const text of shown) await terminal.see(text);
+    }
+    expect(await terminal.ended()).toBe(0);
   });
 
   test("Tab completes keys: first what they have in common, then the whole key with its quotes", async () => {
@@ -219,7 +261,7 @@ describe("at a terminal", () => {
     terminal.press("list endless\r");
     await terminal.see("line 1000");
     terminal.press("\x03");
-    await terminal.see("\n\x1b[1G\x1b[0J>> ");
+    await terminal.see("\n\x1b[1G\x1b[0Ja:1 (leader) >> ");
     terminal.press("put a 1\r");
     await terminal.see("\r\nOK\r\n");
     terminal.press("exit\r");

@@ -1,8 +1,11 @@
 import { describe, expect, test } from "bun:test";
+import { commands, groups } from "../../src/cli/commands.ts";
 import { complete } from "../../src/cli/prompt/completion.ts";
-import { promptCommands, ReplSession } from "../../src/cli/prompt/repl-session.ts";
+import { ReplSession } from "../../src/cli/prompt/repl-session.ts";
 import { fromUtf8, toHex, toUtf8 } from "../../src/lib/bytes.ts";
 import { FakeKvError, World } from "./world.ts";
+
+const promptCommands = commands.filter(({ isShellOnly }) => !isShellOnly);
 
 /** Runs commands from a pipe. The input comes in chunks of 7 bytes, so that most lines are spread over several chunks. */
 function pipe(world: World, text: string, ...args: string[]) {
@@ -25,6 +28,31 @@ describe("commands from a pipe", () => {
 
   test("may begin with a byte order mark", async () => {
     expect(await pipe(new World(), "\ufeffput a 1\nget a\n")).toEqual({ status: 0, out: "1\n", err: "" });
+  });
+
+  test("may have comments", async () => {
+    const text =
+      "#!/usr/bin/env -S kvraft repl\n  # it's\nput a #fff # it's white\nput b #\ndelete c # not a\ntxn # t\n# '\nget a\nend # t\nget b";
+    expect(await pipe(new World(), text)).toEqual({ status: 0, out: "a\t#fff\n#\n", err: "" });
+  });
+
+  test("may have values of several lines, also in a transaction", async () => {
+    const text = `put "a\n" '1\n\n# "2\nexit'\nget "a\\n"\ntxn\nput b "x\nend\n"\nend\nget b`;
+    expect(await pipe(new World(), text)).toEqual({ status: 0, out: '1\n\n# "2\nexit\nx\nend\n\n', err: "" });
+  });
+
+  test("may override the encoding and the format of repl, for one line", async () => {
+    const world = new World();
+    expect((await pipe(world, "put --text a b\nget --base64 YQ==\nget 61", "--hex")).out).toBe("Yg==\n62\n");
+    expect(await pipe(world, "get -o plain a\nget b", "-o", "json")).toMatchObject({
+      out: "b\n",
+      err: '{"error":{"code":"ErrNoKey","message":"key not found"}}\n',
+    });
+  });
+
+  test("include the commands that need no server, but none that takes over the process", async () => {
+    expect((await pipe(new World(), "version")).out).toStartWith("kvraft ");
+    expect((await pipe(new World(), "dev")).err).toContain("run kvraft dev in a shell");
   });
 
   test("stop at exit", async () => {
@@ -89,7 +117,7 @@ describe("commands from a pipe", () => {
     for (const { name } of promptCommands) expect(out).toContain(`  ${name} `);
     expect(out).toContain("Usage: put <key>");
     expect(out).not.toContain("kvraft put ");
-    expect(out).toContain("a:1      yes        leader  2");
+    expect(out).toContain("a:1      leader  2");
     const script = [
       "put a 1",
       "put b 2",
@@ -135,6 +163,7 @@ test("a person gets an answer to each line, and values that cannot move the curs
     world.client,
     { configPath: undefined, endpoints: undefined, timeoutMs: undefined, format: "plain", encoding: "bytes" },
     true,
+    groups,
   );
   const say = async (line: string) => {
     await session.run(toUtf8(line));
@@ -152,11 +181,11 @@ test("a person gets an answer to each line, and values that cannot move the curs
 
 describe("Tab", () => {
   const client = new World().client;
-  const completed = async (line: string) => (await complete(line, client))[0];
+  const completed = async (line: string) => (await complete(line, client, promptCommands))[0];
 
   test("completes a command at the start of a line and after help", async () => {
     expect(await completed("")).toEqual(promptCommands.map(({ name }) => `${name} `));
-    expect(await complete("de", client)).toEqual([["delete "], "de"]);
+    expect(await complete("de", client, promptCommands)).toEqual([["delete "], "de"]);
     expect(await completed("  ge")).toEqual(["  get "]);
     expect(await completed("help hi")).toEqual(["help history "]);
     expect(await completed("member l")).toEqual(["member list "]);
@@ -164,19 +193,22 @@ describe("Tab", () => {
   });
 
   test("completes the flags of a command", async () => {
-    expect(await complete("list a --re", client)).toEqual([["--reverse ", "--revision "], "--re"]);
+    expect(await complete("list a --re", client, promptCommands)).toEqual([
+      ["--reverse ", "--revision "],
+      "--re",
+    ]);
     expect(await completed("status --r")).toEqual([]);
   });
 
   test("completes keys, first what all of them have in common", async () => {
     for (const key of ["user/1", "user/2", "user/2b", "grüße", "grün", "a b", 'say "x"', "\xff"])
       await client.put(key === "\xff" ? Uint8Array.of(0xff) : key, "");
-    expect(await complete("get u", client)).toEqual([["user/"], "u"]);
+    expect(await complete("get u", client, promptCommands)).toEqual([["user/"], "u"]);
     expect(await completed("get user/")).toEqual(["user/1", "user/2", "user/2b"]);
     expect(await completed("get user/1")).toEqual(["user/1 "]);
     expect(await completed("get x y gr")).toEqual(["grü"]);
-    expect(await complete("delete a", client)).toEqual([['"a b" '], "a"]);
-    expect(await complete('delete "a ', client)).toEqual([['"a b" '], '"a ']);
+    expect(await complete("delete a", client, promptCommands)).toEqual([['"a b" '], "a"]);
+    expect(await complete('delete "a ', client, promptCommands)).toEqual([['"a b" '], '"a ']);
     expect(await completed("history 'say \"")).toEqual(['"say \\"x\\"" ']);
     expect(await completed('get "\\xff')).toEqual(['"\\xff" ']);
     expect(await completed("put user/1 u")).toEqual([]);
@@ -185,6 +217,6 @@ describe("Tab", () => {
 
   test("gives up when the servers do not answer", async () => {
     client.failure = new FakeKvError("not-done", "no leader");
-    expect(await complete("get u", client)).toEqual([[], "u"]);
+    expect(await complete("get u", client, promptCommands)).toEqual([[], "u"]);
   });
 });

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { SnapshotSource } from "../../src/backup/save.ts";
 import type { StateRow } from "../../src/backup/state-row.ts";
+import { runCommandLine } from "../../src/cli/commands.ts";
 import { encodeRecord } from "../../src/leveldb/record.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";
@@ -52,6 +53,29 @@ function sourceOf(chunks: readonly Bytes[], rowCount: number | undefined, failur
 const chunks = [chunkOf(stateOf(users).slice(0, 2)), chunkOf([]), chunkOf(stateOf(users).slice(2))];
 
 describe("snapshot save", () => {
+  test("with - writes a whole backup or nothing to a pipe, and leaves no temporary file", async () => {
+    const [folder, before] = [temporaryFolder(), process.env["TMPDIR"] ?? ""];
+    const args = ["snapshot", "save", "-"];
+    process.env["TMPDIR"] = folder;
+    try {
+      const world = worldWith(chunks, 5);
+      expect(await runCommandLine(world, args)).toBe(0);
+      writeFileSync(join(folder, "piped"), world.takeBytes());
+      expect((await world.run("snapshot", "inspect", join(folder, "piped"))).out).toContain(
+        "content: 2 keys",
+      );
+      world.isReaderGone = true;
+      expect((await world.run(...args)).status).toBe(5);
+      world.stdout.isTerminal = true;
+      expect(await world.run(...args)).toMatchObject({ status: 2, out: "" });
+      const broken = worldWith(chunks, 5, new FakeKvError("not-done", "lost"));
+      expect(await broken.run(...args)).toMatchObject({ status: 3, out: "" });
+      expect(readdirSync(folder)).toEqual(["piped"]);
+    } finally {
+      process.env["TMPDIR"] = before;
+    }
+  });
+
   test("writes the present state of the leader into a file, and prints what it contains", async () => {
     const path = join(temporaryFolder(), "file");
     const world = worldWith(chunks, 5);
@@ -127,8 +151,6 @@ describe("snapshot save", () => {
       [["f", "--server", "h:1", "--data-dir", "d"], "--server and --data-dir cannot be used together"],
       [["f", "--uncommitted"], "--uncommitted needs --data-dir"],
       [[""], 'snapshot save found "", wanted the name of a file'],
-      // With `snapshot save - > monday`, the backup would be in a file named "-", and the file monday would be empty.
-      [["-"], 'snapshot save found "-", wanted the name of a file'],
       [["f", "--data-dir", "/no/such"], 'Cannot back up "/no/such": there is no such folder'],
     ] as const) {
       const { status, err } = await world.run("snapshot", "save", ...args);

@@ -242,6 +242,10 @@ export class FakeClient implements Client {
     this.leader = this.memberList.find(heir)!.address;
   }
 
+  duplicate(): Client {
+    return this;
+  }
+
   async close(): Promise<void> {
     this.isClosed = true;
   }
@@ -255,7 +259,7 @@ function scanOf<Row>(rows: AsyncGenerator<Row>): Scan<Row> {
   return Object.assign(rows, { revision: undefined }) as unknown as Scan<Row>;
 }
 
-/** A context in memory. */
+/** A context in memory. Its functions are fields, because commands copy a context to change a part of it. */
 export class World implements Context {
   readonly client = new FakeClient();
   readonly files = new Map<string, Bytes>();
@@ -289,38 +293,36 @@ export class World implements Context {
     send: async () => true,
   };
 
-  async readFile(path: string): Promise<Bytes | undefined> {
+  readFile = async (path: string): Promise<Bytes | undefined> => {
     return this.files.get(path);
-  }
+  };
 
-  openFile(path: string) {
+  openFile = (path: string) => {
     const content = this.files.get(path);
     return content && { bytes: content.length, chunks: [content] };
-  }
+  };
 
-  askSecret(question: string): Promise<string> {
-    return this.ask(question);
-  }
+  askSecret = (question: string) => this.ask(question);
 
-  async ask(question: string): Promise<string> {
+  ask = async (question: string): Promise<string> => {
     this.#err.push(question);
     return this.answers.shift()!;
-  }
+  };
 
   /** Ends the running command as Ctrl-C does. Undefined when the command does not listen for Ctrl-C. */
   interrupt: ((status: 130 | 143) => void) | undefined;
 
-  onInterrupt(stop: (status: 130 | 143) => void): () => void {
+  onInterrupt = (stop: (status: 130 | 143) => void): (() => void) => {
     this.interrupt = stop;
     return () => {
       this.interrupt = undefined;
     };
-  }
+  };
 
-  async openClient(servers: readonly Address[], timeoutMs: number): Promise<Client> {
+  openClient = async (servers: readonly Address[], timeoutMs: number): Promise<Client> => {
     this.opened = { servers: servers.map(formatAddress), timeoutMs };
     return this.client;
-  }
+  };
 
   /** Returns the bytes that were written to stdout since the last call. */
   takeBytes(): Bytes {

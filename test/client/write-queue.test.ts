@@ -349,7 +349,9 @@ test("a write that every server refuses to take is not-done at its deadline", as
   const calls = puts(cluster, "a=1", "b=2");
   await cluster.runUntil(() => calls.every((call) => call.isSettled));
   expect(results(calls)).toEqual(["not-done/Deadline", "not-done/Deadline"]);
-  expect(calls[0]!.message).toBe("Cannot put, and nothing was changed: ErrWrongLeader");
+  expect(calls[0]!.message).toBe(
+    "Cannot put, and nothing was changed: 2 of 2 answered: fake:5001, fake:5002: ErrWrongLeader",
+  );
   expect(await calls[0]!.settledAtMs).toBeLessThan(730);
   await cluster.close();
 });

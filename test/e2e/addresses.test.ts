@@ -93,8 +93,9 @@ test("a member that moves to the port of a dead member keeps working, and so doe
   ]);
   expect(removed).toMatchObject({ code: 2, stderr: expect.stringContaining("use the id instead") });
   const status = await cluster.cli(["-e", `127.0.0.1:${ports[0]}`, "status"]);
-  expect(status.stdout).toContain(" is expected at this address, but node ");
-  expect(shared.filter((id) => status.stdout.includes(`node ${id} answers there`)).length).toBe(1);
+  const words = status.stdout.replaceAll(/\s+/g, " ");
+  expect(words).toContain(" is expected at this address, but node ");
+  expect(shared.filter((id) => words.includes(`node ${id} answers there`)).length).toBe(1);
 }, 60_000);
 
 test("a server that lost its folder joins again at its old address, and replaces its old node", async () => {

@@ -75,10 +75,8 @@ describe("on pipes", () => {
   test("status shows each server", async () => {
     const plain = await cluster.cli(["status"]);
     expect(plain).toMatchObject({ stderr: "", code: 0 });
-    const [header, ...rows] = plain.stdout.trimEnd().split("\n");
-    expect(header).toMatch(
-      /^ADDRESS +REACHABLE +ROLE +TERM +COMMIT +APPLIED +LAG +STORED +ENTRIES +LOG +LEADER +STATE$/,
-    );
+    const [header, ...rows] = plain.stdout.split("\n\n")[0]!.split("\n");
+    expect(header).toMatch(/^ADDRESS +ROLE +TERM +COMMIT +APPLIED +LAG +LOG$/);
     expect(rows.map((row) => row.split(/ +/)[0])).toEqual(cluster.ports.map((port) => `127.0.0.1:${port}`));
     const { leader, nodes } = JSON.parse((await cluster.cli(["status", "-o", "json"])).stdout);
     expect(leader).toBe(cluster.address((await cluster.leader())!));
@@ -137,8 +135,8 @@ describe("on pipes", () => {
     });
     writeFileSync(join(cwd, "kvraft.client.yml"), JSON.stringify({ servers }));
     expect(await kvraft(["get", "where"], { cwd })).toMatchObject({ stdout: "here\n", code: 0 });
-    // No server is reachable, so nothing was changed. The message names the servers that were tried.
-    const nobody = await kvraft(["-e", "127.0.0.1:1", "--timeout", "200ms", "put", "a", "b"], { cwd });
+    // No server is reachable, so the command fails at once. The message names the servers that were tried.
+    const nobody = await kvraft(["-e", "127.0.0.1:1", "--timeout", "1h", "put", "a", "b"], { cwd });
     expect(nobody).toMatchObject({ stdout: "", code: 3 });
     expect(nobody.stderr).toContain("tried 127.0.0.1:1 (from --endpoints)");
   }, 20_000);

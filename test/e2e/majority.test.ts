@@ -23,7 +23,7 @@ test("the cluster keeps working when one of three servers is stopped", async () 
   expect(workload.unknownCount).toBe(0);
   const status = await cluster.cli(["status"]);
   expect(status.code).toBe(0);
-  expect(status.stdout).toMatch(new RegExp(`${cluster.address(leader)} +no `));
+  expect(status.stdout).toMatch(new RegExp(`${cluster.address(leader)} +unreachable `));
 }, 40_000);
 
 test("with two of three servers down, reads and writes end with the correct status (3 or 5), and nothing is lost", async () => {

@@ -1,8 +1,9 @@
 /** The input of people: lines of the prompt, arguments, addresses, durations, and the history file. */
+
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseCommandLine } from "../../src/cli/args.ts";
-import { commands } from "../../src/cli/commands.ts";
+import { commands, groups } from "../../src/cli/commands.ts";
 import { parseEndpointList } from "../../src/cli/endpoints.ts";
 import { complete } from "../../src/cli/prompt/completion.ts";
 import { History, historyLinesMax, historyMark, isKept } from "../../src/cli/prompt/history-file.ts";
@@ -236,9 +237,10 @@ async function checkLines(input: Bytes): Promise<void> {
     world.client,
     { configPath: undefined, endpoints: undefined, timeoutMs: undefined, format: "plain", encoding: "bytes" },
     true,
+    groups,
   );
   for (const line of fromUtf8(input).split("\n")) {
-    const [candidates, replaced] = await complete(line, world.client);
+    const [candidates, replaced] = await complete(line, world.client, session.commands);
     ensure(line.endsWith(replaced), "a completion replaces the end of the line");
     ensure(!candidates.some((text) => unshowable.test(text)), "a completion cannot control a terminal");
     try {

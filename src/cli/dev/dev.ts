@@ -4,7 +4,7 @@ import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { loginOptions } from "../auth/login-options.ts";
-import type { Call, Client, Command, Context } from "../context.ts";
+import type { Call, Client, Command, CommandGroup, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
 import { ProgressLine } from "../progress-line.ts";
@@ -26,6 +26,7 @@ export const devCommand: Command = {
   usage: "",
   argumentsMin: 0,
   argumentsMax: 0,
+  isShellOnly: true,
   flags: [
     {
       name: "nodes",
@@ -49,7 +50,7 @@ export const devCommand: Command = {
     "kvraft dev --nodes 5 --data-dir /tmp/five",
     "printf 'put a 1\\nget a\\n' | kvraft dev",
   ],
-  run: async (context, call) => {
+  run: async (context, call, groups) => {
     const dataDir = folderOf(call);
     const lock = lockFolder(dataDir);
     const reservation = await reservePorts();
@@ -57,7 +58,7 @@ export const devCommand: Command = {
     try {
       const plan = await planOf(context, call, dataDir);
       cluster = new DevCluster(plan, lock, (text) => context.stderr.write(`\nkvraft: ${text}\n`));
-      return await runCluster(context, call, cluster, plan, reservation);
+      return await runCluster(context, call, cluster, plan, reservation, groups);
     } finally {
       reservation.release();
       if (cluster === undefined) lock.release();
@@ -71,6 +72,7 @@ async function runCluster(
   cluster: DevCluster,
   plan: DevPlan,
   reservation: DiskLock,
+  groups: readonly CommandGroup[],
 ): Promise<number> {
   const release = stopOnSignals(cluster);
   try {
@@ -87,7 +89,8 @@ async function runCluster(
     );
     try {
       await awaitLeader(context, client, cluster, plan.dataDir);
-      return await runRepl(context, client, call.settings);
+      const endpoints = plan.servers.map(formatAddress).join(",");
+      return await runRepl(context, client, { ...call.settings, endpoints }, groups);
     } finally {
       await client.close();
     }

@@ -1,5 +1,6 @@
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellProblem } from "../messages.ts";
 import { decodeArgument, printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
@@ -31,7 +32,7 @@ export const casCommand: Command = {
     const lifetime = lifetimeIn(call, casCommand);
     return withClient(context, settings, async (client) => {
       if (!(await client.compareAndSet(key!, old!, next!, lifetime))) {
-        context.stderr.write("not stored: the key does not have the expected value\n");
+        tellProblem(context, "ConditionFalse", "not stored: the key does not have the expected value");
         return exitStatus.negative;
       }
       printDone(context, settings, "OK", { ok: true });

@@ -2,7 +2,8 @@ import { KVError } from "../../client/kv-error.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
-import { describeError, exitStatus } from "../exit-status.ts";
+import { exitStatus } from "../exit-status.ts";
+import { tellError } from "../messages.ts";
 import { decodeArgument, printDone } from "../output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
@@ -69,9 +70,11 @@ async function deleteKeys(
   } catch (error) {
     if (done === 0) throw error;
     // The command failed after it had deleted some keys. Exit with `unknown`, so that scripts do not assume "no change".
-    context.stderr.write(
-      `${describeError(error)}\nkvraft: only the first ${done} of ${keys.length} keys are surely deleted; ` +
-        "repeat the command for the rest\n",
+    tellError(
+      context,
+      error,
+      `\nkvraft: only the first ${done} of ${keys.length} keys are surely deleted; ` +
+        "repeat the command for the rest",
     );
     return exitStatus.unknown;
   }

@@ -1,5 +1,6 @@
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { keyNotFound } from "../messages.ts";
 import { decodeArgument, printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { parseTtl } from "./lifetime-flags.ts";
@@ -54,7 +55,7 @@ async function setTtl(
   return withClient(context, settings, async (client) => {
     const exists = await (ttlMs === undefined ? client.persist(key) : client.expire(key, ttlMs));
     if (exists) printDone(context, settings, "OK", { ok: true });
-    else context.stderr.write("key not found\n");
+    else keyNotFound(context);
     return exists ? exitStatus.done : exitStatus.negative;
   });
 }

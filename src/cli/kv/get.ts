@@ -5,6 +5,7 @@ import { usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { LineWriter, writeLines } from "../line-writer.ts";
+import { keyNotFound, tellError } from "../messages.ts";
 import { decodeArgument, encodeOutput, jsonLine } from "../output.ts";
 import { quoteWord, showBytes } from "../prompt/quoting.ts";
 import { withClient } from "../with-client.ts";
@@ -21,14 +22,15 @@ export const getCommand: Command = {
   takesBytes: true,
   keyArguments: Number.POSITIVE_INFINITY,
   flags: [
-    { name: "raw", summary: "print no newline after the value" },
+    { name: "raw", summary: "print only the bytes: no newline, and no escapes at a terminal" },
     { ...prefixFlag, summary: "print the values of all keys that begin with P" },
     revisionFlag,
     { name: "stale", optionalValue: "AGE", summary: "read from any server, also without a majority" },
   ],
   details: [
     "For one key, prints the bytes of the value, and a newline. For several keys, prints a line for each, with the key, a",
-    "tab and the value, as kvraft list does. All values are from the same moment.",
+    "tab and the value, as kvraft list does. All values are from the same moment. At a terminal, a value with control",
+    "characters stands in quotes, with escapes.",
     "",
     "With -o json, prints one object for each key, with these fields:",
     "",
@@ -99,24 +101,20 @@ async function printOne(
   const { settings } = call;
   if (settings.format === "json") {
     const record = await client.getRecord(key, at);
-    if (record === undefined) return notFound(context);
+    if (record === undefined) return keyNotFound(context);
     context.stdout.write(jsonLine(recordFields(key, record, settings)));
     return exitStatus.done;
   }
   const value = await client.getBytes(key, at);
-  if (value === undefined) return notFound(context);
+  if (value === undefined) return keyNotFound(context);
   printValue(context, call, value);
   return exitStatus.done;
 }
 
-function notFound(context: Context): number {
-  context.stderr.write("key not found\n");
-  return exitStatus.negative;
-}
-
 function printValue({ stdout, prompt }: Context, { settings, flags }: Call, value: Bytes): void {
-  // At the interactive prompt, escape the value: raw control characters could clear the screen, for example.
-  const isShown = prompt?.isForPeople && settings.encoding === "bytes" && !flags.has("raw");
+  // For people, escape the value: raw control characters could clear the screen, for example.
+  const isShown =
+    (stdout.isTerminal || prompt?.isForPeople) && settings.encoding === "bytes" && !flags.has("raw");
   stdout.write(isShown ? showBytes(value) : encodeOutput(value, settings.encoding));
   if (!flags.has("raw")) stdout.write("\n");
 }
@@ -137,7 +135,7 @@ async function printRecords(
   }
   await lines.flush();
   const missing = keys.filter((_, index) => records[index] === undefined);
-  for (const key of missing) context.stderr.write(`key not found: ${quoteWord(key)}\n`);
+  for (const key of missing) keyNotFound(context, quoteWord(key));
   return missing.length > 0 ? exitStatus.negative : exitStatus.done;
 }
 
@@ -171,14 +169,14 @@ async function printStale(
     const { value: record, ageMs } = await client.getStale(key, maxAgeMs === undefined ? {} : { maxAgeMs });
     const age = ageMs === undefined ? "of unknown age" : `at most ${Math.ceil(ageMs)} ms old`;
     context.stderr.write(`this answer is ${age}\n`);
-    if (record === undefined) return notFound(context);
+    if (record === undefined) return keyNotFound(context);
     if (settings.format === "json")
       context.stdout.write(jsonLine({ ...recordFields(key, record, settings), ageMs: ageMs ?? null }));
     else printValue(context, call, record.value);
     return exitStatus.done;
   } catch (error) {
     if (!(error instanceof KVError && error.code === "ErrStale")) throw error;
-    context.stderr.write(`kvraft: ${error.message}\n`);
+    tellError(context, error);
     return exitStatus.negative;
   }
 }

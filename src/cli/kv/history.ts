@@ -2,6 +2,7 @@ import { versionJson } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { writeLines } from "../line-writer.ts";
+import { keyNotFound } from "../messages.ts";
 import { decodeArgument } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { limitFlag, numberFlag, revisionFlag } from "./range-flags.ts";
@@ -46,7 +47,7 @@ export const historyCommand: Command = {
         lines.text(type);
         if (!version.isDeleted) writeField(lines, version.value, settings);
       });
-      if (count === 0) context.stderr.write("key not found\n");
+      if (count === 0) keyNotFound(context);
       return count === 0 ? exitStatus.negative : exitStatus.done;
     });
   },

@@ -1,7 +1,8 @@
 import { KvraftError } from "../../lib/error.ts";
 import type { Call, Command, Context, Input } from "../context.ts";
-import { describeError, exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
+import { exitStatus, exitStatusOf, failedOutcomeOf, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
+import { tellError } from "../messages.ts";
 import { jsonLine, keysText } from "../output.ts";
 import { ProgressLine, percentOf } from "../progress-line.ts";
 import { withClient } from "../with-client.ts";
@@ -94,7 +95,7 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   const isTold = error instanceof DamagedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
-  context.stderr.write(`${describeError(error)}\nkvraft: ${rest}continue with --from ${job.nextLine}\n`);
+  tellError(context, error, `\nkvraft: ${rest}continue with --from ${job.nextLine}`);
   // After a connection failure, exit with `unknown`: status 3 would claim "nothing changed", but some lines are stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;

@@ -7,6 +7,7 @@ import { checkText, usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, readAll } from "../input.ts";
+import { tellProblem } from "../messages.ts";
 import { decodeArgument, decodeContent, printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
@@ -108,7 +109,7 @@ async function putIf(
 }
 
 function refuse(context: Context, reason: string): number {
-  context.stderr.write(`not stored: ${reason}\n`);
+  tellProblem(context, "ConditionFalse", `not stored: ${reason}`);
   return exitStatus.negative;
 }
 

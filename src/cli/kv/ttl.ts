@@ -1,6 +1,7 @@
 import { lifetimeFields } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { keyNotFound } from "../messages.ts";
 import { decodeArgument, jsonField, jsonLine } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { formatRemaining } from "./lifetime-flags.ts";
@@ -28,10 +29,7 @@ export const ttlCommand: Command = {
     const key = decodeArgument(positionals[0]!, settings.encoding, "key");
     return withClient(context, settings, async (client) => {
       const record = await client.getRecord(key);
-      if (record === undefined) {
-        context.stderr.write("key not found\n");
-        return exitStatus.negative;
-      }
+      if (record === undefined) return keyNotFound(context);
       let { remainingMs } = record;
       if (record.lease !== undefined)
         remainingMs = Math.min(

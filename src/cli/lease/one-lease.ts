@@ -1,6 +1,7 @@
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId } from "../kv/lifetime-flags.ts";
+import { tellProblem } from "../messages.ts";
 import { withClient } from "../with-client.ts";
 
 /**
@@ -22,7 +23,11 @@ export function commandOnLease(
       const id = parseLeaseId(call.positionals[0]!, command);
       return withClient(context, call.settings, async ({ leases }) => {
         if (await run(context, call, leases, id)) return exitStatus.done;
-        context.stderr.write(`lease not found: ${id} has expired, was revoked, or was never granted\n`);
+        tellProblem(
+          context,
+          "ErrNoLease",
+          `lease not found: ${id} has expired, was revoked, or was never granted`,
+        );
         return exitStatus.negative;
       });
     },

@@ -7,7 +7,7 @@ const lookEveryMs = 10;
 
 /**
  * The child process of `kvraft lock` or `elect`, and its descendants. They run in their own Unix session and process
- * group, so that one signal reaches them all. They inherit kvraft's stdin, stdout and stderr.
+ * group, so that one signal reaches them all. They inherit kvraft's stdout and stderr.
  */
 export class ProcessGroup {
   /** Resolves with the child's exit status. If a signal killed it, that is 128 plus the signal's number, as in a shell. */
@@ -17,13 +17,17 @@ export class ProcessGroup {
   readonly #pass = (signal: NodeJS.Signals) => void this.#signal(signal);
 
   /** Starts the command without a shell. Throws the error of the system when it cannot start. */
-  constructor(command: readonly string[], variables: Readonly<Record<string, string>>) {
+  constructor(
+    command: readonly string[],
+    variables: Readonly<Record<string, string>>,
+    stdin: "inherit" | "ignore",
+  ) {
     for (const signal of passedSignals)
       if (signal !== "SIGHUP" || !ignoresHangUp()) process.on(signal, this.#pass);
     process.on("SIGTSTP", ignoreSuspension);
     try {
       const child = Bun.spawn([...command], {
-        stdio: ["inherit", "inherit", "inherit"],
+        stdio: [stdin, "inherit", "inherit"],
         env: { ...process.env, ...variables },
         detached: true,
       });
@@ -34,6 +38,10 @@ export class ProcessGroup {
       this.close();
       throw error;
     }
+  }
+
+  interrupt(): void {
+    this.#signal("SIGINT");
   }
 
   /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `graceMs`. */

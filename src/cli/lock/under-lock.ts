@@ -13,6 +13,7 @@ import { cannotStart } from "../cannot-start.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { describeError, exitStatus, Interruption } from "../exit-status.ts";
 import { durationWithUnit, parseTtl } from "../kv/lifetime-flags.ts";
+import { tellError, tellProblem } from "../messages.ts";
 import { decodeArgument, encodeText } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
@@ -104,7 +105,7 @@ async function awaitLock(
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;
-    context.stderr.write(`${describeError(error)}\n`);
+    tellError(context, error);
     return undefined;
   } finally {
     forget();
@@ -112,7 +113,7 @@ async function awaitLock(
 }
 
 async function runProgram(
-  { stderr }: Context,
+  context: Context,
   program: readonly string[],
   lock: Lock,
   variables: Record<string, string>,
@@ -120,20 +121,28 @@ async function runProgram(
   const name = JSON.stringify(program[0]);
   let group: ProcessGroup;
   try {
-    group = new ProcessGroup(program, variables);
+    // At the prompt, stdin has the next commands.
+    group = new ProcessGroup(program, variables, context.prompt === undefined ? "inherit" : "ignore");
   } catch (error) {
-    return cannotStart(stderr, program[0]!, error);
+    return cannotStart(context.stderr, program[0]!, error);
   }
+  // The prompt reads Ctrl-C as a key, so the process gets no signal that the group could pass on.
+  const forget = context.prompt?.isForPeople ? context.onInterrupt(() => group.interrupt()) : undefined;
   try {
     const { signal } = lock;
     if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
     if (!lock.signal.aborted) return await group.exited;
-    stderr.write(`kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}\n`);
+    tellProblem(
+      context,
+      "LockLost",
+      `kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}`,
+    );
     // When renewals fail, the lock counts as lost after the fraction `trustedShare` of its TTL. Kill the child within the
     // rest of the TTL, before the servers can give the lock to another client.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {
+    forget?.();
     group.close();
   }
 }

@@ -1,7 +1,7 @@
-import type { MemberList } from "../../client/member-list.ts";
-import { alignColumns, cellOf } from "../columns.ts";
+import type { MemberList, MemberStatus } from "../../client/member-list.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { type Column, narrowTable } from "../narrow-table.ts";
 import { jsonLine } from "../output.ts";
 import { withClient } from "../with-client.ts";
 
@@ -30,20 +30,22 @@ export const memberListCommand: Command = {
   run: (context, call) =>
     withClient(context, call.settings, async (client) => {
       const list = await client.members();
-      context.stdout.write(call.settings.format === "json" ? listJson(list) : listTable(list));
+      context.stdout.write(
+        call.settings.format === "json" ? listJson(list) : narrowTable(columns, list.members),
+      );
       return exitStatus.done;
     }),
 };
 
-const header = ["ID", "ADDRESS", "ROLE", "MATCH", "LAG"];
-
-function listTable({ members }: MemberList): string {
-  const hasNames = members.some(({ name }) => name !== undefined);
-  const rows = members.map(({ nodeId, address, role, match, lag, name }) =>
-    [nodeId, address, role, match, lag, ...(hasNames ? [name] : [])].map(cellOf),
-  );
-  return alignColumns([hasNames ? [...header, "NAME"] : header, ...rows]);
-}
+// The meanings do not name a role, so that `kvraft member list | grep voter` finds only members.
+const columns: readonly Column<MemberStatus>[] = [
+  { title: "ID", cell: ({ nodeId }) => nodeId },
+  { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
+  { title: "ROLE", meaning: "whether the member votes, or only receives the data", cell: ({ role }) => role },
+  { title: "MATCH", meaning: "the last log entry on its disk", cell: ({ match }) => match },
+  { title: "LAG", meaning: "how many entries it lacks", cell: ({ lag }) => lag },
+  { title: "NAME", isOptional: true, isLong: true, cell: ({ name }) => name },
+];
 
 /** Returns the list of members as one line of JSON. Unknown values of a member, such as its lag, are left out. */
 function listJson({ clusterId, leader, leaderId, members, removed }: MemberList): string {

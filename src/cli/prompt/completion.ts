@@ -1,7 +1,6 @@
 import { type Bytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
-import type { Client } from "../context.ts";
+import type { Client, Command } from "../context.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
-import { promptCommands } from "./repl-session.ts";
 
 /** The result of a Tab completion for readline: the candidates, and the typed text that a candidate would replace. */
 export type Completion = [candidates: string[], replaced: string];
@@ -18,13 +17,19 @@ const patienceMs = 1000;
 const lastWord = /^(?:(?:"(?:\\.|[^"\\])*"|'(?:\\'|[^'])*'|[^\s"'])*\s+)*(.*)$/s;
 
 /** Completes the name of a command, a flag, or a key. Returns no candidates when the servers do not answer in time. */
-export async function complete(line: string, client: Pick<Client, "scan">): Promise<Completion> {
-  const names = completeName(line);
+export async function complete(
+  line: string,
+  client: Pick<Client, "scan">,
+  commands: readonly Command[],
+): Promise<Completion> {
+  const names = completeName(line, commands);
   if (names[0].length > 0) return names;
   const word = lastWord.exec(line)?.[1] ?? "";
   const before = splitWords(toUtf8(line.slice(0, line.length - word.length)));
   const words = before.ok ? before.words.map((bytes) => fromUtf8(bytes)) : [];
-  const command = promptCommands.find(({ name }) => isStartOf(name.split(" "), words));
+  const command = commands.find(({ name, aliases = [] }) =>
+    [name, ...aliases].some((each) => isStartOf(each.split(" "), words)),
+  );
   if (command === undefined) return [[], word];
   if (word.startsWith("--")) {
     const flags = command.flags.map(({ name }) => `--${name} `);
@@ -37,9 +42,9 @@ export async function complete(line: string, client: Pick<Client, "scan">): Prom
 }
 
 /** Completes the name of a command at the start of a line or after `help`. */
-export function completeName(line: string): Completion {
+function completeName(line: string, commands: readonly Command[]): Completion {
   const [, start = "", typed = ""] = /^(\s*help\s+|\s*)(.*)$/.exec(line) ?? [];
-  const names = promptCommands.map(({ name }) => name).filter((name) => name.startsWith(typed));
+  const names = commands.map(({ name }) => name).filter((name) => name.startsWith(typed));
   return [names.map((name) => `${start}${name} `), line];
 }
 

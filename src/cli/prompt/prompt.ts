@@ -1,15 +1,20 @@
-import { createInterface, type Interface } from "node:readline";
+import { createInterface, type Interface, type Key } from "node:readline";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import type { Client, Context } from "../context.ts";
+import type { Context } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf } from "../exit-status.ts";
+import { labelOf } from "./cluster-label.ts";
 import { type Completion, complete } from "./completion.ts";
 import { History, historyLinesMax, historyPath } from "./history-file.ts";
+import { HistorySearch } from "./history-search.ts";
 import type { ReplSession } from "./repl-session.ts";
 
-const promptText = ">> ";
-/** The continuation prompt, shown between `txn` and `end`. */
-const transactionPromptText = ".. ";
+/** The prompt inside of a quote, and between `txn` and `end`. */
+const continuationText = ".. ";
+/** How often the prompt asks the servers who leads. It also asks after each command. */
+const lookEveryMs = 2000;
+
+type Readline = Interface & { readonly history: string[] };
 
 /**
  * Returns the error for a typed line that contains U+FFFD. The runtime substitutes this character for invalid UTF-8, so
@@ -21,8 +26,8 @@ function notText(): KvraftError {
 }
 
 /** Runs the prompt at a terminal until `exit` or Ctrl-D, and returns the exit status. An error does not end the prompt. */
-export function runPrompt(context: Context, session: ReplSession, client: Client): Promise<number> {
-  return new Promise((resolve) => new Prompt(context, session, client, resolve).start());
+export function runPrompt(context: Context, session: ReplSession): Promise<number> {
+  return new Promise((resolve) => void new Prompt(context, session, resolve).start());
 }
 
 class Prompt {
@@ -30,8 +35,12 @@ class Prompt {
   readonly #session: ReplSession;
   readonly #leave: (status: number) => void;
   readonly #history: History;
-  readonly #client: Client;
-  #readline: Interface;
+  #readline: Readline;
+  #search: HistorySearch | undefined;
+  /** Names the endpoint and the leader. Empty until the servers have been asked. */
+  #label = "";
+  #isLooking = false;
+  readonly #lookTimer = setInterval(() => void this.#lookAtCluster(), lookEveryMs);
   /** Lines that were entered or pasted while another line is running. */
   readonly #waiting: string[] = [];
   /** The callback for the user's answer to a pending question, such as "Delete 5 keys?". Undefined when none is pending. */
@@ -40,11 +49,10 @@ class Prompt {
   #isInputOver = false;
   #hasLeft = false;
 
-  constructor(context: Context, session: ReplSession, client: Client, leave: (status: number) => void) {
+  constructor(context: Context, session: ReplSession, leave: (status: number) => void) {
     this.#context = context;
     this.#session = session;
     this.#leave = leave;
-    this.#client = client;
     this.#history = new History(historyPath(context), (text) => context.stderr.write(`kvraft: ${text}\n`));
     // When the terminal closes, readline emits a half-typed line as if Enter had been pressed. To ignore that line, set
     // `#isInputOver` in a listener that is registered before readline's own.
@@ -54,27 +62,48 @@ class Prompt {
     this.#readline = this.#open(this.#history.load());
   }
 
-  start(): void {
-    this.#readline.prompt();
+  async start(): Promise<void> {
+    await this.#lookAtCluster();
+    if (this.#label === "" && this.#isIdle) this.#prompt();
+  }
+
+  get #isIdle(): boolean {
+    return !this.#isRunning && !this.#hasLeft;
+  }
+
+  /** Asks the servers for their state, and draws the prompt again if the state has changed. No command waits for this. */
+  async #lookAtCluster(): Promise<void> {
+    if (this.#isLooking || !this.#isIdle) return;
+    this.#isLooking = true;
+    // An error is left to the next command, which reports it.
+    const label = await this.#session.client.status().then(labelOf, () => undefined);
+    this.#isLooking = false;
+    if (label === undefined || label.text === this.#label || !this.#isIdle) return;
+    if (label.warning !== undefined)
+      this.#context.stderr.write(`${this.#label === "" ? "" : "\n"}kvraft: warning: ${label.warning}\n`);
+    this.#label = label.text;
+    this.#prompt();
   }
 
   /** Creates the readline interface, with history and Tab completion, and installs its event handlers. */
-  #open(history: string[]): Interface {
+  #open(history: string[]): Readline {
     const readline = createInterface({
       input: process.stdin,
       // If stdout is redirected, write the prompt to stderr, so that the redirected output contains only results.
       output: this.#context.stdout.isTerminal ? process.stdout : process.stderr,
       terminal: true,
-      prompt: promptText,
+      prompt: "",
       history,
       historySize: historyLinesMax,
       completer: (line: string, answer: (error: null, completion: Completion) => void) => {
-        void complete(line, this.#client).then((completion) => answer(null, completion));
+        void complete(line, this.#session.client, this.#session.commands).then((completion) =>
+          answer(null, completion),
+        );
       },
-    });
+    }) as Readline;
+    this.#filterKeys(readline);
     readline.on("line", (line) => {
       if (this.#isInputOver) return;
-      this.#history.add(line);
       this.#waiting.push(line);
       if (!this.#isRunning) this.#runWaiting().catch((error: unknown) => this.#fail(error));
     });
@@ -86,7 +115,7 @@ class Prompt {
       if (answer !== undefined && !this.#isInputOver) {
         // Ctrl-D during a question has closed readline. Treat it as an empty answer, and reopen readline to continue.
         this.#context.stderr.write("\n");
-        this.#readline = this.#open((readline as Interface & { history: string[] }).history);
+        this.#readline = this.#open(readline.history);
         return answer("");
       }
       this.#isInputOver = true;
@@ -99,6 +128,33 @@ class Prompt {
     return readline;
   }
 
+  /** Lets `#takeKey` see each key before readline does. Readline has no option for this, so its listener is wrapped. */
+  #filterKeys(readline: Readline): void {
+    type Listener = (text: string | undefined, key: Key) => void;
+    const edit = process.stdin.listeners("keypress").at(-1) as Listener;
+    const filter: Listener = (text, key) => this.#takeKey(text, key) || edit(text, key);
+    process.stdin.on("keypress", filter).off("keypress", edit);
+    readline.once("close", () => process.stdin.off("keypress", filter));
+  }
+
+  /** Handles the keys of a search in the history. Returns false for a key that readline should handle. */
+  #takeKey(text: string | undefined, key: Key): boolean {
+    const search = this.#search;
+    if (search === undefined) {
+      if (!key.ctrl || key.name !== "r" || this.#isRunning) return false;
+      this.#search = new HistorySearch(this.#readline.history, this.#readline.line);
+      this.#clearLine();
+    } else if (!search.press(text, key)) {
+      const isCancelled = key.ctrl === true && (key.name === "c" || key.name === "g");
+      this.#search = undefined;
+      this.#prompt();
+      this.#readline.write(isCancelled ? search.typed : search.line);
+      return isCancelled;
+    }
+    this.#prompt();
+    return true;
+  }
+
   async #runWaiting(): Promise<void> {
     this.#isRunning = true;
     for (let line = this.#waiting.shift(); line !== undefined; line = this.#waiting.shift()) {
@@ -107,11 +163,13 @@ class Prompt {
     this.#isRunning = false;
     if (this.#isInputOver) this.#end(exitStatus.done);
     else this.#prompt();
+    void this.#lookAtCluster();
   }
 
   #prompt(): void {
-    this.#readline.setPrompt(this.#session.isInTransaction ? transactionPromptText : promptText);
-    this.#readline.prompt();
+    const usual = this.#session.isUnfinished ? continuationText : `${this.#label} >> `.trimStart();
+    this.#readline.setPrompt(this.#search?.prompt ?? usual);
+    this.#readline.prompt(true);
   }
 
   /** Asks a question while a command runs. Ctrl-C and Ctrl-D answer it with an empty line. */
@@ -133,16 +191,19 @@ class Prompt {
   async #runLine(line: string): Promise<number | "leave"> {
     try {
       if (line.includes("\ufffd")) throw notText();
-      return await this.#session.run(toUtf8(line), { ask: (question) => this.#ask(question) });
+      return await this.#session.run(toUtf8(line), {
+        ask: (question) => this.#ask(question),
+        remember: (whole) => this.#history.add(whole),
+      });
     } catch (error) {
-      if (!this.#hasLeft) this.#context.stderr.write(`${describeError(error)}\n`);
+      if (!this.#hasLeft) this.#session.tell(error);
       return this.#hasLeft ? "leave" : exitStatusOf(error);
     }
   }
 
   /**
    * Handles Ctrl-C. While the user types, discards the line and any unfinished `txn` block. While a command runs, stops
-   * the command, or exits the prompt if the command cannot be cancelled.
+   * the command, and discards the lines that wait behind it.
    */
   #interrupt(): void {
     if (this.#answer !== undefined) {
@@ -150,15 +211,13 @@ class Prompt {
       this.#readline.write("\n");
       return;
     }
-    if (this.#isRunning && this.#session.stopCommand()) return;
     if (this.#isRunning) {
-      this.#context.stderr.write("kvraft: left before the answer came; the command may still take effect\n");
-      this.#end(exitStatus.interrupted);
-      return;
+      this.#waiting.length = 0;
+      return this.#session.stopCommand();
     }
     if (this.#readline.line === "") this.#context.stderr.write("\n(exit or Ctrl-D leaves)\n");
     this.#clearLine();
-    this.#session.dropTransaction();
+    this.#session.dropUnfinished();
     this.#prompt();
   }
 
@@ -170,6 +229,7 @@ class Prompt {
   #end(status: number): void {
     if (this.#hasLeft) return;
     this.#hasLeft = true;
+    clearInterval(this.#lookTimer);
     this.#readline.close();
     this.#leave(status);
   }

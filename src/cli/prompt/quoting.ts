@@ -2,7 +2,8 @@
  * Splits the lines of the prompt into words, with the quoting rules of redis-cli. It works on bytes, because keys and
  * values may be binary. In this grammar, `blank` is white space, and `plain` is any byte except white space and quotes:
  *
- *     line   := blank* (word (blank+ word)*)? blank*
+ *     line   := blank* (word (blank+ word)*)? blank* comment?
+ *     comment := "#" byte*              after a word, the # needs a space on both sides
  *     word   := part+                    a closing quote must end the word
  *     part   := plain | '"' (escape | byte)* '"' | "'" ("\'" | byte)* "'"
  *     escape := "\x" hex hex | "\n" | "\r" | "\t" | "\b" | "\a" | "\\" | "\" byte
@@ -15,8 +16,9 @@ import { type Bytes, fromUtf8, toHex, toUtf8 } from "../../lib/bytes.ts";
 /** The words of a line, or the reason why it cannot be split. */
 export type Split =
   | { readonly ok: true; readonly words: Bytes[] }
-  | { readonly ok: false; readonly problem: string };
+  | { readonly ok: false; readonly problem: string; readonly openQuote?: string };
 
+const numberSign = 0x23;
 const backslash = 0x5c;
 const doubleQuote = 0x22;
 const singleQuote = 0x27;
@@ -34,7 +36,8 @@ export function splitWords(line: Bytes): Split {
   let at = 0;
   for (;;) {
     while (at < line.length && isBlank(line[at]!)) at++;
-    if (at === line.length) return { ok: true, words };
+    const isComment = line[at] === numberSign && (words.length === 0 || line[at + 1] === 0x20);
+    if (at === line.length || isComment) return { ok: true, words };
     const word: number[] = [];
     while (at < line.length && !isBlank(line[at]!)) {
       const byte = line[at]!;
@@ -44,8 +47,8 @@ export function splitWords(line: Bytes): Split {
         continue;
       }
       at = readQuoted(line, at, word);
-      if (at > line.length)
-        return { ok: false, problem: `the quote ${String.fromCharCode(byte)} is not closed` };
+      const openQuote = String.fromCharCode(byte);
+      if (at > line.length) return { ok: false, problem: `the quote ${openQuote} is not closed`, openQuote };
       if (at < line.length && !isBlank(line[at]!))
         return { ok: false, problem: "a closing quote must be followed by a space" };
     }
@@ -101,7 +104,7 @@ export function isShownAsText(bytes: Bytes): boolean {
  * word back into the same bytes.
  */
 export function quoteWord(bytes: Bytes): string {
-  return bytes.length > 0 && isShownAsText(bytes) && !/[\s"'\\]/.test(fromUtf8(bytes))
+  return bytes.length > 0 && isShownAsText(bytes) && !/^#|[\s"'\\]/.test(fromUtf8(bytes))
     ? fromUtf8(bytes)
     : quote(bytes);
 }

@@ -1,114 +1,182 @@
 import { type Bytes, concatBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { findTopic, globalFlags, parseCommandLine, UsageError } from "../args.ts";
+import { findTopic, flagsIn, globalFlags, parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
-import { clientCommands } from "../client-commands.ts";
-import type { Call, Client, Command, Context, Input, Settings } from "../context.ts";
-import type { InterruptStatus } from "../exit-status.ts";
-import { exitStatus } from "../exit-status.ts";
-import { promptHelp } from "../help.ts";
+import type {
+  Call,
+  Client,
+  Command,
+  CommandGroup,
+  Context,
+  Flag,
+  Input,
+  Output,
+  Settings,
+} from "../context.ts";
+import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
+import { helpCommand, promptHelp } from "../help.ts";
+import { stderrFor, tellError } from "../messages.ts";
 import { txnCommand } from "../transaction/txn.ts";
+import { OpenQuote } from "./open-quote.ts";
 import { splitWords } from "./quoting.ts";
+import { withShortLines } from "./short-lines.ts";
 
-/** Lets a command at the interactive prompt ask the user a question, for example to confirm a deletion. */
-export interface PromptTerminal {
-  ask(question: string): Promise<string>;
+/** The terminal of the interactive prompt. `ask` lets a command ask a question, for example to confirm a deletion. */
+export interface PromptTerminal extends Pick<Context, "ask"> {
+  /** Adds a complete line to the history. */
+  remember(line: string): void;
 }
 
-const quotingHelp = [
-  'Write quotes around a key or a value with spaces: put greeting "hello, world".',
+const lineHelp = [
+  'Write quotes around a key or a value with spaces or with several lines: put greeting "hello, world".',
   String.raw`Double quotes understand \n \t \r \" \\ and \xhh (a byte). Single quotes keep everything as it is.`,
+  "Each line takes -o json, --hex, --base64, --text (no digits), and --full (do not shorten long lines).",
+  "Tab completes, Ctrl-R searches the history, and Ctrl-C ends the running command.",
   "",
 ].join("\n");
 
-const exitCommand = promptCommand("exit", "", "Leave the prompt, like Ctrl-D", ["quit"]);
-const helpCommand = promptCommand("help", "[command]", "Show all commands, or explain one", []);
-
-/** All commands of the prompt. */
-export const promptCommands: readonly Command[] = [...clientCommands, helpCommand, exitCommand];
+/** Describes `exit` for the parser and the help. `ReplSession` handles the command itself. */
+const exitCommand: Command = {
+  name: "exit",
+  aliases: ["quit"],
+  summary: "Leave the prompt, like Ctrl-D",
+  usage: "",
+  argumentsMin: 0,
+  argumentsMax: 0,
+  flags: [],
+  examples: [],
+  run: async () => exitStatus.done,
+};
 
 /** The global flags allowed at the prompt. Connection flags such as --endpoints are excluded: the client already exists. */
-const promptFlags = globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name));
-
-/** Describes `help` or `exit` for the parser. Its `run` is a placeholder, because `ReplSession` handles both itself. */
-function promptCommand(name: string, usage: string, summary: string, aliases: readonly string[]): Command {
-  const argumentsMax = usage === "" ? 0 : 2;
-  const run = () => Promise.resolve(exitStatus.done);
-  return { name, aliases, usage, summary, argumentsMin: 0, argumentsMax, flags: [], examples: [], run };
-}
+const promptFlags: readonly Flag[] = [
+  ...globalFlags.filter(({ name }) => ["output", "hex", "base64", "help"].includes(name)),
+  { name: "text", summary: "read and print keys and values as they are, also in repl --hex" },
+  { name: "full", summary: "do not shorten long lines" },
+];
 
 /**
  * Runs the input lines of `repl` and `dev`, one at a time. Each is a command line without the word `kvraft`, such as `get
  * a`. Confirmations such as "OK" are printed only at a terminal, not for a piped script.
  */
 export class ReplSession {
+  /** The commands that a line can run. */
+  readonly commands: readonly Command[];
+  /** `commands`, and those that run only in a shell. */
+  readonly #known: readonly Command[];
+  readonly #groups: readonly CommandGroup[];
   readonly #context: Context;
-  readonly #client: Client;
   readonly #settings: Settings;
   readonly #isForPeople: boolean;
+  #client: Client;
+  /** The flags of the last command. They override `#settings`. */
+  #flags: ReadonlyMap<string, string | undefined> = new Map();
   /** The `txn` ... `end` block that is being entered: its lines so far and its nesting depth. Undefined outside a block. */
   #transaction: { readonly call: Call; readonly lines: Bytes[]; depth: number } | undefined;
-  #isPrinting = false;
+  #quote: OpenQuote | undefined;
   #isStopped = false;
-  /** Stops the running command. Undefined when the command cannot be stopped. */
+  /** The running command's own handler for Ctrl-C, if it has one. */
   #interrupt: ((status: InterruptStatus) => void) | undefined;
 
-  constructor(context: Context, client: Client, settings: Settings, isForPeople: boolean) {
+  constructor(
+    context: Context,
+    client: Client,
+    settings: Settings,
+    isForPeople: boolean,
+    groups: readonly CommandGroup[],
+  ) {
     this.#context = context;
     this.#client = client;
     this.#settings = settings;
     this.#isForPeople = isForPeople;
+    this.#groups = groups;
+    this.#known = [...groups.flatMap(({ commands }) => commands), exitCommand];
+    this.commands = this.#known.filter(({ isShellOnly }) => !isShellOnly);
   }
 
-  /** Whether the next line belongs to a transaction that has no `end` yet. */
-  get isInTransaction(): boolean {
-    return this.#transaction !== undefined;
+  get client(): Client {
+    return this.#client;
   }
 
-  /** Forgets the lines of a transaction that has no `end` yet. */
-  dropTransaction(): void {
+  /** Whether the next line continues a quote or a transaction. */
+  get isUnfinished(): boolean {
+    return this.#transaction !== undefined || this.#quote !== undefined;
+  }
+
+  /** Forgets the lines of an unfinished quote or transaction. */
+  dropUnfinished(): void {
     this.#transaction = undefined;
+    this.#quote = undefined;
   }
 
   /**
-   * Cancels the running command, and returns whether that was possible. Long commands such as `list`, `watch`, `import` and
-   * `export` can be cancelled; a `put` that waits for its reply cannot.
+   * Ends the running command. A command without a handler of its own loses its client: its requests fail at once, and it
+   * cannot send further ones.
    */
-  stopCommand(): boolean {
-    this.#isStopped ||= this.#isPrinting || this.#interrupt !== undefined;
-    this.#interrupt?.(exitStatus.interrupted);
-    return this.#isStopped;
+  stopCommand(): void {
+    this.#isStopped = true;
+    if (this.#interrupt !== undefined) return this.#interrupt(exitStatus.interrupted);
+    const old = this.#client;
+    this.#client = old.duplicate();
+    void old.close();
   }
 
   /**
    * Runs one line. Returns the exit status of the command, or "leave" after `exit`. Throws a KvraftError (USAGE) when the
    * line cannot be understood. `terminal` is undefined for a script.
    */
-  async run(line: Bytes, terminal?: PromptTerminal): Promise<number | "leave"> {
-    if (this.#transaction !== undefined) return this.#continueTransaction(line, terminal);
+  async run(entered: Bytes, terminal?: PromptTerminal): Promise<number | "leave"> {
+    const line = this.#quote === undefined ? entered : this.#quote.add(entered);
+    if (line === undefined) return exitStatus.done;
     const split = splitWords(line);
+    this.#quote =
+      split.ok || split.openQuote === undefined ? undefined : new OpenQuote(split.openQuote, line);
+    if (this.#quote !== undefined) return exitStatus.done;
+    terminal?.remember(fromUtf8(line));
+    const words = split.ok ? split.words.map(escapeBytes) : [];
+    if (words.length > 0) words[0] = words[0]!.toLowerCase();
+    if (this.#transaction !== undefined) return this.#continueTransaction(line, words, terminal);
+    this.#flags = flagsIn(words, this.#known);
     if (!split.ok) throw new KvraftError("USAGE", `Cannot read the line: ${split.problem}`);
-    const [first, ...words] = split.words.map(escapeBytes);
-    if (first === undefined) return exitStatus.done;
-    return withoutProgramName(() => this.#runWords([first.toLowerCase(), ...words], terminal));
+    return words.length === 0 ? exitStatus.done : withoutProgramName(() => this.#runWords(words, terminal));
   }
 
-  /** Call this after the last line of a script. Throws a KvraftError when a transaction has no `end`. */
+  /** Reports the error of the last line, in the format of that line. */
+  tell(error: unknown): void {
+    const context = { stderr: stderrFor(this.#format, this.#context.stderr) };
+    if (codeOf(error) !== "Closed") return tellError(context, error);
+    const doubt =
+      failedOutcomeOf(error) === "unknown" ? "; the command may have taken effect, or still may" : "";
+    tellError(context, new Interruption(exitStatus.interrupted), doubt);
+  }
+
+  /** Call this after the last line of a script. Throws a KvraftError when a quote or a transaction has no end. */
   finish(): void {
+    if (this.#quote !== undefined) throw this.#quote.error;
     if (this.#transaction !== undefined)
       throw new KvraftError("USAGE", "Cannot run the transaction: found the end of the input, wanted end");
   }
 
+  get #format(): Settings["format"] {
+    return (this.#flags.get("output") ?? this.#settings.format) === "json" ? "json" : "plain";
+  }
+
   async #runWords(words: readonly string[], terminal: PromptTerminal | undefined): Promise<number | "leave"> {
-    const parsed = parseCommandLine([...this.#settingArguments(), ...words], promptCommands, promptFlags);
+    const parsed = parseCommandLine(words, this.#known, promptFlags);
     if (parsed.kind === "help" && parsed.topic !== undefined) return this.#help(parsed.topic);
     if (parsed.kind !== "call") return this.#help(undefined);
-    const { command, call } = parsed;
+    const { command } = parsed;
+    const hasEncoding = ["hex", "base64", "text"].some((name) => this.#flags.has(name));
+    const { encoding } = hasEncoding ? parsed.call.settings : this.#settings;
+    const call = { ...parsed.call, settings: { ...this.#settings, format: this.#format, encoding } };
+    if (command.isShellOnly)
+      throw new KvraftError(
+        "USAGE",
+        `Cannot run ${command.name} at the prompt; run kvraft ${command.name} in a shell`,
+      );
     if (command === exitCommand) return "leave";
     if (command === helpCommand)
-      return this.#help(
-        call.positionals.length === 0 ? undefined : findTopic(call.positionals, promptCommands),
-      );
+      return this.#help(call.positionals.length === 0 ? undefined : findTopic(call.positionals, this.#known));
     if (command === txnCommand && call.positionals.length === 0) {
       this.#transaction = { call, lines: [], depth: 1 };
       return exitStatus.done;
@@ -116,9 +184,13 @@ export class ReplSession {
     return this.#runCommand(command, call, terminal, noInput);
   }
 
-  async #continueTransaction(line: Bytes, terminal: PromptTerminal | undefined): Promise<number | "leave"> {
+  async #continueTransaction(
+    line: Bytes,
+    words: readonly string[],
+    terminal: PromptTerminal | undefined,
+  ): Promise<number> {
     const transaction = this.#transaction!;
-    const word = fromUtf8(line).trim().toLowerCase();
+    const word = words.length === 1 ? words[0] : undefined;
     if (word === "txn") transaction.depth++;
     if (word === "end") transaction.depth--;
     if (transaction.depth > 0) {
@@ -131,30 +203,20 @@ export class ReplSession {
     return withoutProgramName(() => this.#runCommand(txnCommand, transaction.call, terminal, input));
   }
 
-  async #runCommand(
+  #runCommand(
     command: Command,
     call: Call,
     terminal: PromptTerminal | undefined,
     input: Input,
   ): Promise<number> {
-    const { stdout, stderr, environment, homeDir } = this.#context;
+    this.#isStopped = false;
     const context: Context = {
-      ...{ stderr, environment, homeDir },
+      ...this.#context,
       prompt: { isForPeople: this.#isForPeople, client: this.#client, timeoutMs: this.#settings.timeoutMs },
       stdin: { ...input, isTerminal: terminal !== undefined },
-      stdout: {
-        isTerminal: stdout.isTerminal,
-        write: (data) => stdout.write(data),
-        send: (data) => {
-          this.#isPrinting = true;
-          return this.#isStopped ? Promise.resolve(false) : stdout.send(data);
-        },
-      },
-      readFile: (path, bytesMax) => this.#context.readFile(path, bytesMax),
-      openFile: (path) => this.#context.openFile(path),
-      openClient: () => Promise.resolve(this.#client),
+      stdout: this.#stdout(),
+      stderr: stderrFor(this.#format, this.#context.stderr),
       ask: (question) => terminal!.ask(question),
-      askSecret: (question) => this.#context.askSecret(question),
       onInterrupt: (stop) => {
         if (terminal === undefined) return this.#context.onInterrupt(stop);
         this.#interrupt = stop;
@@ -163,25 +225,20 @@ export class ReplSession {
         };
       },
     };
-    try {
-      return await command.run(context, call);
-    } finally {
-      this.#isPrinting = false;
-      this.#isStopped = false;
-    }
+    return command.run(context, call, this.#groups);
   }
 
-  /**
-   * Returns the format and encoding flags that `repl` or `dev` was started with. They are prepended to every entered line.
-   */
-  #settingArguments(): string[] {
-    const { format, encoding } = this.#settings;
-    return [`--output=${format}`, ...(encoding === "bytes" ? [] : [`--${encoding}`])];
+  #stdout(): Output {
+    const { stdout } = this.#context;
+    const isShort =
+      this.#isForPeople && stdout.isTerminal && !this.#flags.has("full") && !this.#flags.has("raw");
+    const output = isShort ? withShortLines(stdout) : stdout;
+    return { ...output, send: (data) => (this.#isStopped ? Promise.resolve(false) : output.send(data)) };
   }
 
   #help(topic: Command | readonly Command[] | undefined): number {
-    this.#context.stdout.write(promptHelp(topic ?? promptCommands));
-    if (topic === undefined) this.#context.stdout.write(quotingHelp);
+    this.#context.stdout.write(promptHelp(topic ?? this.commands));
+    if (topic === undefined) this.#context.stdout.write(lineHelp);
     return exitStatus.done;
   }
 }

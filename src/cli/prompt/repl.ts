@@ -1,5 +1,5 @@
 import { usageError } from "../args.ts";
-import type { Call, Client, Command, Context, Settings } from "../context.ts";
+import type { Call, Client, Command, CommandGroup, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { readLines } from "../input.ts";
 import { withClient } from "../with-client.ts";
@@ -14,11 +14,14 @@ export const replCommand: Command = {
   argumentsMin: 0,
   argumentsMax: 1,
   flags: [],
+  isShellOnly: true,
   details: [
     "CONFIG is the configuration file of a client, as with --config.",
     "",
     "At a terminal, type help to see the commands. They are those of the shell without kvraft: list user/ --keys. Tab",
-    "completes commands, flags and keys. Ctrl-C clears the line, or stops a list, an import or an export. Ctrl-D leaves.",
+    "completes commands, flags and keys. Ctrl-R searches the history. Ctrl-C clears the line, or ends the running command.",
+    "Ctrl-D leaves. A value in quotes may have several lines. # begins a comment.",
+    "",
     "The history is kept in $KVRAFT_HISTFILE, or in kvraft/history below $XDG_STATE_HOME or ~/.local/state. A line that",
     "begins with a space is not kept.",
     "",
@@ -26,10 +29,10 @@ export const replCommand: Command = {
     "ends the command, with the exit status of that error. An answer that is no, such as a missing key, is no error.",
   ].join("\n"),
   examples: ["kvraft repl", "kvraft repl config/client.yml", "printf 'put a 1\\nget a\\n' | kvraft repl"],
-  run: (context, call) => {
+  run: (context, call, groups) => {
     const settings = settingsOf(call);
     return withClient(context, settings, (client, timeoutMs) =>
-      runRepl(context, client, { ...settings, timeoutMs }),
+      runRepl(context, client, { ...settings, timeoutMs }, groups),
     );
   },
 };
@@ -41,9 +44,15 @@ function settingsOf({ positionals: [configPath], settings }: Call): Settings {
 }
 
 /** Runs the lines of a terminal, a pipe or a file until the input ends or a line says `exit`. Returns the exit status. */
-export async function runRepl(context: Context, client: Client, settings: Settings): Promise<number> {
-  const session = new ReplSession(context, client, settings, context.stdin.isTerminal);
-  if (context.stdin.isTerminal) return runPrompt(context, session, client);
+export async function runRepl(
+  context: Context,
+  client: Client,
+  settings: Settings,
+  groups: readonly CommandGroup[],
+): Promise<number> {
+  const session = new ReplSession(context, client, settings, context.stdin.isTerminal, groups);
+  // After Ctrl-C the session has a new client, which the caller does not know.
+  if (context.stdin.isTerminal) return runPrompt(context, session).finally(() => session.client.close());
   for await (const line of readLines(context.stdin)) {
     const status = await session.run(line);
     if (status === "leave") return exitStatus.done;

@@ -7,6 +7,7 @@ import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
+import { printDone } from "../output.ts";
 import { ServerLog } from "./log.ts";
 import { checkSource, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
@@ -23,6 +24,7 @@ export const serverCommand: Command = {
   usage: "[config.yml]",
   argumentsMin: 0,
   argumentsMax: 1,
+  isShellOnly: true,
   flags: [
     {
       name: "join",
@@ -66,7 +68,7 @@ export const serverCommand: Command = {
     if (!call.flags.has("check-config"))
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
     checkJoin(join, await readServerConfig(context, source));
-    context.stdout.write("OK\n");
+    printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
   },
 };

@@ -2,7 +2,8 @@ import type { BackupReader, CheckedBackup } from "../../backup/backup-reader.ts"
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
-import { describeError, exitStatus } from "../exit-status.ts";
+import { exitStatus } from "../exit-status.ts";
+import { tellError } from "../messages.ts";
 import { jsonLine } from "../output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 
@@ -55,7 +56,7 @@ export async function withBackup(
     } catch (error) {
       if (!(error instanceof KvraftError) || error.code !== "CORRUPTION") throw error;
       line.clear();
-      context.stderr.write(`${describeError(error)}\n`);
+      tellError(context, error);
       return exitStatus.negative;
     }
     line.clear();

@@ -5,15 +5,17 @@ import { type Address, parseAddress } from "../../lib/address.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellProblem } from "../messages.ts";
 import { jsonLine, roundedSize } from "../output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
+import { sendThroughFile } from "./through-file.ts";
 
 export const snapshotSaveCommand: Command = {
   name: "snapshot save",
   summary: "Write a backup of all keys into a file",
-  usage: "<file>",
+  usage: "<file> | -",
   argumentsMin: 1,
   argumentsMax: 1,
   flags: [
@@ -33,6 +35,8 @@ export const snapshotSaveCommand: Command = {
     "began. The cluster keeps working meanwhile. The file is an SQLite database with the tables kv and backup. While it",
     "is being written, its name is FILE.part.",
     "",
+    "With -, the backup goes to stdout when it is complete. Until then it needs room in $TMPDIR or /tmp.",
+    "",
     "With --server, the last writes may be missing, because that server may not have them yet.",
     "",
     "With --data-dir, the backup holds the store of the stopped server and the committed entries of its log. The folder",
@@ -42,25 +46,33 @@ export const snapshotSaveCommand: Command = {
     "  0  the backup is complete",
     "  2  the file already exists, or a server uses the data folder",
     "  3  the data could not be read to the end",
+    "  5  with -, stdout took only a part of the backup",
   ].join("\n"),
   examples: [
     "kvraft snapshot save monday.kvraft",
+    "kvraft snapshot save - | gzip > monday.kvraft.gz",
     "kvraft snapshot save monday.kvraft --server 127.0.0.1:5002",
     "kvraft snapshot save last.kvraft --data-dir data/server3",
   ],
   run: async (context, call) => {
     const [path] = call.positionals as [string];
-    // Refuse "-". Users expect it to mean stdout, but it would silently create a file named "-".
-    if (path === "" || path === "-")
+    if (path === "")
+      throw usageError('snapshot save found "", wanted the name of a file', snapshotSaveCommand);
+    if (path === "-" && (context.stdout.isTerminal || context.prompt !== undefined))
       throw usageError(
-        `snapshot save found "${path}", wanted the name of a file; a backup cannot be written to stdout`,
+        "Cannot write a backup to a terminal or a prompt; name a file, or use a pipe",
         snapshotSaveCommand,
       );
     const { server, folder } = sourceOf(call);
-    const backup =
+    const save = (file: string) =>
       folder === undefined
-        ? await saveRunning(context, call, path, server)
-        : await saveFolder(context, path, folder, call.flags.has("uncommitted"));
+        ? saveRunning(context, call, file, server)
+        : saveFolder(context, file, folder, call.flags.has("uncommitted"));
+    const backup = await (path === "-" ? sendThroughFile(context, save) : save(path));
+    if (backup === undefined) {
+      tellProblem(context, "IO_ERROR", "kvraft: The backup is incomplete: stdout took only a part of it");
+      return exitStatus.unknown;
+    }
     tell(context, call, path, backup);
     return exitStatus.done;
   },
@@ -168,10 +180,8 @@ function uncommittedText({ first, last }: EntryRange, isIn: boolean): string {
 
 function tell(context: Context, call: Call, path: string, backup: Backup): void {
   const { index, term, revision, keys, bytes } = backup;
-  context.stdout.write(
-    call.settings.format === "json"
-      ? jsonLine({ file: path, ...backup })
-      : `saved ${keys} keys (${bytes} bytes) at revision ${revision}, entry ${index} of term ${term}, in ` +
-          `${JSON.stringify(path)}\n`,
-  );
+  const saved = `saved ${keys} keys (${bytes} bytes) at revision ${revision}, entry ${index} of term ${term}`;
+  if (path === "-") context.stderr.write(`${saved}\n`);
+  else if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, ...backup }));
+  else context.stdout.write(`${saved}, in ${JSON.stringify(path)}\n`);
 }

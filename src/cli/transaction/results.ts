@@ -5,6 +5,7 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import type { Context, Settings } from "../context.ts";
 import { recordFields, writeKey, writeRecord } from "../kv/record-lines.ts";
 import { LineWriter } from "../line-writer.ts";
+import { keyNotFound } from "../messages.ts";
 import { jsonField } from "../output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 
@@ -28,7 +29,7 @@ export async function printResults(
       continue;
     }
     if (operation.type === "get" && result.record === undefined)
-      context.stderr.write(`key not found: ${quoteWord(operation.key)}\n`);
+      keyNotFound(context, quoteWord(operation.key));
     if (operation.type === "get" && result.record !== undefined) {
       writeRecord(lines, operation.key, result.record, settings);
       await lines.endLine();

@@ -4,6 +4,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { inputBytesMax, readAll, withoutMark } from "../input.ts";
+import { tellProblem } from "../messages.ts";
 import { jsonLine } from "../output.ts";
 import { withClient } from "../with-client.ts";
 import { parseJson } from "./json.ts";
@@ -60,7 +61,7 @@ export const txnCommand: Command = {
         context.stdout.write(jsonLine({ branch, revision, results }));
       } else await printResults(context, call.settings, transaction, done);
       if (done.isTrue) return exitStatus.done;
-      context.stderr.write("a condition is false\n");
+      tellProblem(context, "ConditionFalse", "a condition is false");
       return exitStatus.negative;
     });
   },

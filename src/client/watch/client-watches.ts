@@ -8,7 +8,7 @@ import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
 import { checkRevision } from "../given-numbers.ts";
-import { KVError } from "../kv-error.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 import type { LeaderRequest } from "../leader-call.ts";
 import { OpenWatch, type Watch, type WatchOwner } from "./open-watch.ts";
 import { type Notice, WatchConnection, type WatchConnectionOwner } from "./watch-connection.ts";
@@ -72,6 +72,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#watches.set(watch.id, watch);
     if (from === 0) this.#startAtPresent(watch, timeoutMs);
     else this.#start(watch, from, this.#core.env.clock.monotonicMs() + timeoutMs);
+    if (from > 0 && this.#core.search.failsFast) this.#endAtClosedPorts(watch, timeoutMs);
     return watch;
   }
 
@@ -168,6 +169,13 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     if (watches.push(watch) > 1) return;
     this.#unplaced.set(timeoutMs, watches);
     this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
+  }
+
+  /** A watch from a given revision needs no leader. This request only finds out whether any server listens. */
+  #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
+    this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {
+      if (hasCode(error, "Unreachable") && this.#starting.has(watch)) watch.finish(error);
+    });
   }
 
   async #askForPresent(watches: readonly OpenWatch[], timeoutMs: number): Promise<void> {

@@ -1,0 +1,53 @@
+import { alignColumns, cellOf } from "./columns.ts";
+
+/** The width of a terminal that nobody has resized. */
+const columnsMax = 80;
+
+export interface Column<Row> {
+  readonly title: string;
+  /** The explanation below the table. */
+  readonly meaning?: string;
+  /** Whether the column is left out when no row has a value. */
+  readonly isOptional?: true;
+  /** Whether users choose the values, which may therefore be long. */
+  readonly isLong?: true;
+  cell(row: Row): string | number | undefined;
+}
+
+/**
+ * Formats a table, its notes and the meanings of its columns, for 80 columns. When a row does not fit, each row gets a
+ * second line for its long cells. No word is ever cut.
+ */
+export function narrowTable<Row>(
+  all: readonly Column<Row>[],
+  rows: readonly Row[],
+  notes: readonly string[] = [],
+): string {
+  const columns = all.filter(
+    ({ isOptional, cell }) => !isOptional || rows.some((row) => cell(row) !== undefined),
+  );
+  const cellsOf = (some: readonly Column<Row>[]) => [
+    some.map(({ title }) => title),
+    ...rows.map((row) => some.map(({ cell }) => cellOf(cell(row)))),
+  ];
+  let table = alignColumns(cellsOf(columns));
+  if (table.split("\n").some((line) => line.length > columnsMax)) {
+    const short = alignColumns(cellsOf(columns.filter(({ isLong }) => !isLong))).split("\n");
+    const long = cellsOf(columns.filter(({ isLong }) => isLong));
+    table = long.map((cells, at) => `${wrap(cells.join(" "))}  ${short[at]}\n`).join("");
+  }
+  const meanings = columns.flatMap(({ title, meaning }) => (meaning ? [`${title}: ${meaning}.`] : []));
+  const paragraphs = [table, notes.map((note) => wrap(note, "  ")).join(""), wrap(meanings.join(" "))];
+  return paragraphs.filter((text) => text !== "").join("\n");
+}
+
+/** Breaks a text into lines. All lines but the first begin with `indent`. */
+function wrap(text: string, indent = ""): string {
+  const [first, ...words] = text.trim().split(/\s+/);
+  const lines = [first!];
+  for (const word of words) {
+    if (lines.at(-1)!.length + word.length < columnsMax) lines.push(`${lines.pop()} ${word}`);
+    else lines.push(indent + word);
+  }
+  return `${lines.join("\n")}\n`;
+}

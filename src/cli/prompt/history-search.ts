@@ -1,0 +1,45 @@
+import type { Key } from "node:readline";
+
+/** The search of Ctrl-R: each typed character narrows it, and each further Ctrl-R goes to an older line. */
+export class HistorySearch {
+  /** The line that was being typed when the search began. */
+  readonly typed: string;
+  readonly #lines: readonly string[];
+  #text = "";
+  #at = -1;
+  #isFound = true;
+
+  /** `history` has the newest line first. */
+  constructor(history: readonly string[], typed: string) {
+    this.#lines = [...new Set(history)];
+    this.typed = typed;
+  }
+
+  /** The line that was found. Empty when no line matches, so that Enter cannot run a line that was not searched for. */
+  get line(): string {
+    return this.#isFound ? (this.#lines[this.#at] ?? this.typed) : "";
+  }
+
+  get prompt(): string {
+    return `(${this.#isFound ? "search" : "not found"} '${this.#text}') ${this.line}`;
+  }
+
+  /** Takes a key. Returns false for a key that ends the search, such as Enter or an arrow. */
+  press(text: string | undefined, { name, ctrl }: Key): boolean {
+    if (ctrl && name === "r") this.#at = Math.max(this.#at, this.#find(this.#at + 1));
+    else if (name === "backspace") this.#change([...this.#text].slice(0, -1).join(""), 0);
+    else if (text !== undefined && !/\p{Cc}/u.test(text)) this.#change(this.#text + text, this.#at);
+    else return false;
+    return true;
+  }
+
+  #change(text: string, from: number): void {
+    this.#text = text;
+    this.#at = this.#find(from);
+    this.#isFound = this.#at >= 0;
+  }
+
+  #find(from: number): number {
+    return this.#lines.findIndex((line, at) => at >= from && line.includes(this.#text));
+  }
+}

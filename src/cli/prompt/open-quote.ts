@@ -1,0 +1,38 @@
+import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { inputBytesMax } from "../input.ts";
+import { quoteWord, splitWords } from "./quoting.ts";
+
+/** The lines of a command whose quote is not closed yet. The line feeds between them belong to the quoted value. */
+export class OpenQuote {
+  #mark: string;
+  readonly #parts: Bytes[];
+  #bytes = 0;
+
+  constructor(mark: string, firstLine: Bytes) {
+    this.#mark = mark;
+    this.#parts = [firstLine];
+  }
+
+  /** The error for an input that ends here. */
+  get error(): KvraftError {
+    return new KvraftError("USAGE", `Cannot read the line: the quote ${this.#mark} is not closed`);
+  }
+
+  /** Adds a line. When it closes the last quote, returns the same command as one line, with `\n` for the line feeds. */
+  add(line: Bytes): Bytes | undefined {
+    this.#parts.push(Uint8Array.of(0x0a), line);
+    this.#bytes += line.length + 1;
+    if (this.#bytes > inputBytesMax) throw this.error;
+    // Only the new line is examined, so that the time does not grow with the square of the number of lines.
+    const rest = splitWords(concatBytes([toUtf8(this.#mark), line]));
+    if (!rest.ok && rest.openQuote !== undefined) {
+      this.#mark = rest.openQuote;
+      return undefined;
+    }
+    const whole = concatBytes(this.#parts);
+    const split = splitWords(whole);
+    // A space at the start keeps the command out of the history.
+    return split.ok ? toUtf8((whole[0] === 0x20 ? " " : "") + split.words.map(quoteWord).join(" ")) : whole;
+  }
+}

@@ -1,0 +1,34 @@
+import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
+import type { Output } from "../context.ts";
+
+/** The prompt shows about this many bytes of a line: half of a screen of 80 columns and 25 rows. */
+const lineBytesMax = 1000;
+
+/** Returns an output that leaves out the end of each long line, and says so. A line may arrive in several pieces. */
+export function withShortLines(output: Output): Output {
+  let [shown, hidden] = [0, 0];
+  const shorten = (data: Bytes): Bytes => {
+    const parts: Bytes[] = [];
+    for (let start = 0; start < data.length; ) {
+      const lineFeed = data.indexOf(0x0a, start);
+      const end = lineFeed === -1 ? data.length : lineFeed;
+      let cut = hidden > 0 ? start : Math.min(end, start + lineBytesMax - shown);
+      while (cut > start && cut < end && isInsideCharacter(data[cut]!)) cut--;
+      parts.push(data.subarray(start, cut));
+      [shown, hidden] = [shown + cut - start, hidden + end - cut];
+      if (lineFeed === -1) break;
+      parts.push(toUtf8(hidden === 0 ? "\n" : `... (${hidden} more bytes; --full prints them)\n`));
+      [shown, hidden, start] = [0, 0, end + 1];
+    }
+    return concatBytes(parts);
+  };
+  return {
+    ...output,
+    write: (data) => output.write(shorten(typeof data === "string" ? toUtf8(data) : data)),
+    send: (data) => output.send(shorten(data)),
+  };
+}
+
+function isInsideCharacter(byte: number): boolean {
+  return (byte & 0xc0) === 0x80;
+}
