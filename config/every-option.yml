@@ -65,7 +65,7 @@ servers:
 # - listen: 127.0.0.1:8001
 # - allowWrites: false   whether anybody may write while users are off, even if other machines can reach the port
 # - hosts: []            further host names that URLs of the API may have while users and TLS are off
-# - connections: 1024    the most connections; half of them may be event streams
+# - connections: 2048    the most connections; a quarter of them may be event streams
 # http: {}
 
 # How much of the past can be read, as "kvraft get --revision" and "kvraft history" do. What keeps the least applies. The

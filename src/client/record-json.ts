@@ -1,8 +1,10 @@
 /** The JSON form of records, which the command line and the HTTP API share. */
+
 import { isUtf8 } from "../env/is-utf8.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { type Bytes, fromUtf8, toHex } from "../lib/bytes.ts";
 import type { KeyVersion } from "./scanned-record.ts";
+import type { Role, RolePermission } from "./users/user-list.ts";
 import type { WatchEvent } from "./watch/watch-event.ts";
 
 type Encoding = "bytes" | "hex" | "base64";
@@ -49,4 +51,10 @@ export function eventJson(
 ): object {
   const fields = record === undefined ? jsonField("key", key, encoding) : recordJson(key, record, encoding);
   return { ...fields, type, revision, previous: previous && recordJson(key, previous, encoding) };
+}
+
+export function roleJson({ name, permissions }: Role, encoding?: Encoding): object {
+  const fieldsOf = ({ access, ...keys }: RolePermission) =>
+    Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
+  return { name, permissions: permissions.map(fieldsOf) };
 }

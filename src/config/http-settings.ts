@@ -24,7 +24,7 @@ export function readHttp(file: Mapping): HttpSettings | undefined {
   const listen = readListen(from, "listen");
   const allowWrites = readBoolean(from, "allowWrites", false);
   const hosts = from.has("hosts") ? readHosts(from) : [];
-  const connections = readWhole(from, "connections", { min: httpConnectionsMin, max: 16_384 }, 1024);
+  const connections = readWhole(from, "connections", { min: httpConnectionsMin, max: 16_384 }, 2048);
   if (!from.has("listen") && keys.some((key) => from.has(key)))
     from.problems.add(from.lineOf("listen"), "http.listen", "nothing", "HOST:PORT, such as 127.0.0.1:8001");
   if (listen === undefined || allowWrites === undefined || connections === undefined) return undefined;

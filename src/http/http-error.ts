@@ -45,6 +45,8 @@ export function quoted(text: string): string {
 /** The failures that have an HTTP status of their own. Any other final failure is a conflict with the data: 409. */
 const statusByCode = new Map<string, number>([
   ["NoKeyValue", 400],
+  ["ErrUnauthenticated", 401],
+  ["ErrPermission", 403],
   ["ErrCompacted", 410],
   ["ErrTooLarge", 413],
   ["ErrTooMuch", 413],
@@ -52,13 +54,15 @@ const statusByCode = new Map<string, number>([
   ["ErrLevelDB", 503],
   ["ErrSnapshot", 503],
   ["ErrResultGone", 504],
+  ["ErrQuota", 507],
 ] satisfies [Status, number][]);
 
 /** Converts an expected failure into an HttpError. Only a 504 may have changed data. Rethrows any other error. */
 export function httpErrorOf(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
   if (!(error instanceof KVError)) throw error;
-  const { code, message, outcome, oldestRevision } = error;
+  const { code, outcome, oldestRevision } = error;
+  const message = code === "Closed" ? "This server is stopping; use another member" : error.message;
   const status =
     outcome === "unknown" ? 504 : (statusByCode.get(code) ?? (outcome === "not-done" ? 503 : 409));
   return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision });

@@ -1,10 +1,13 @@
-import type { KVClient, NodeStatus, SnapshotStream } from "../client/kv-client.ts";
+import type { KVClient, SnapshotStream } from "../client/kv-client.ts";
 import type { Limits, LogLevel } from "../config/config.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net.ts";
+import type { Login } from "../kv/users/login.ts";
+import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
+import type { CallResult } from "../rpc/pending-calls.ts";
 
 /** Everything that the HTTP port needs from the program around it. */
 export interface HttpHost {
@@ -15,14 +18,49 @@ export interface HttpHost {
   readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };
   /** The address of this server's native port. */
   readonly address: Address;
-  /** Hands a connection to this server's native port. */
-  accept(socket: Socket): SocketHandler;
-  /** Asks all other members for their status. */
-  statusOfPeers(): Promise<NodeStatus[]>;
+  readonly gateway: ServerGateway;
+  readonly monitor: ServerMonitor;
   /** Parses the JSON of `kvraft txn`. Throws a KvraftError. */
   parseTransaction(json: Bytes): ParsedTransaction;
   /** Writes a backup into a temporary file, outside of the event loop. Rejects with a KvraftError or a KVError. */
   saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;
+}
+
+export type LoggedIn = Grant & { readonly login: Login | undefined };
+
+/** server/gateway.ts implements and documents this. */
+interface ServerGateway {
+  readonly connectionsMax: number;
+  readonly usersAreOn: boolean;
+  accept(socket: Socket, login: Login | undefined): SocketHandler;
+  logIn(
+    credential: Credential,
+    origin: { readonly remote: string; readonly certificateName?: string | undefined },
+    done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
+  ): void;
+  askPeersForStatus(): Promise<readonly PeerAnswer[]>;
+}
+
+interface PeerAnswer {
+  readonly member: { readonly nodeId: string; readonly address: string; readonly name?: string | undefined };
+  readonly result: CallResult;
+}
+
+export interface Figures {
+  readonly reads: number;
+  readonly writes: number;
+  readonly refusals: number;
+  readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
+}
+
+/** server/monitor/monitor.ts implements and documents this. */
+interface ServerMonitor {
+  scrape(accept?: string): { readonly contentType: string; readonly body: string };
+  checks(
+    kind: "live" | "ready",
+  ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
+  summary(): Figures;
+  httpAnswered(status: number): void;
 }
 
 /** Runs a transaction. Resolves with a function that returns the result as `kvraft txn -o json` prints it. */

@@ -20,6 +20,8 @@ export const sendMsMax = 60_000;
 export const idleMsMax = 75_000;
 /** How long a connection discards input after its last response, in ms. An earlier close could destroy the response. */
 export const lingerMsMax = 2_000;
+/** When the server stops, it closes all connections after this many milliseconds. */
+export const stopMsMax = 200;
 /** Milliseconds between two checks of the time limits above. */
 export const sweepEveryMs = 1_000;
 
@@ -28,10 +30,16 @@ export const turnMsMax = 2;
 
 /** The time limit of a call to the cluster, in ms. It outlasts several elections. */
 export const callMsMax = 5_000;
-/** The share of the connections that may wait for the cluster. The other connections stay free for health checks. */
-export const callShareMax = 3 / 8;
-/** The share of the connections that may be event streams. */
-export const streamShareMax = 1 / 2;
+/**
+ * The share of the connections that each kind of work may take; one is always allowed. The rest stays free for health
+ * checks. A backup takes a thread, and disk space for the whole database, so only one runs at a time.
+ */
+export const connectionShares = {
+  requests: 1 / 2,
+  "event streams": 1 / 4,
+  "checks of passwords": 1 / 8,
+  backups: 0,
+};
 /** Milliseconds between two progress events of a stream. They keep proxies from closing a quiet stream. */
 export const keepAliveEveryMs = 15_000;
 
@@ -41,7 +49,7 @@ export const listRowsMax = 10_000;
 /** A list ends after the row with which its keys and values reach this many bytes. */
 export const listBytesMax = 1024 * 1024;
 
-/** The maximum number of credentials with an open client. Each client has a session and one or two pairs of buffers. */
-export const clientsMax = 256;
+/** The maximum number of open clients, one for each login and address. Each has a session and buffers. */
+export const clientsMax = 1024;
 /** A client is closed when no request has used it for this many milliseconds. */
 export const clientIdleMsMax = 60_000;

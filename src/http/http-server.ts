@@ -1,42 +1,35 @@
 import type { KVClient } from "../client/kv-client.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
-import type { Route } from "./api/route.ts";
 import { findRoute } from "./api/routes.ts";
-import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
-import { busy, HttpError, httpErrorOf } from "./http-error.ts";
+import { HttpError, httpErrorOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
-import { callShareMax, jsonBytesMax, streamShareMax } from "./http-limits.ts";
+import { jsonBytesMax } from "./http-limits.ts";
 import { LocalClients } from "./local-clients.ts";
+import { RequestAdmission } from "./request-admission.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import { HttpListener } from "./wire/http-listener.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 import type { HttpResponse } from "./wire/response.ts";
 import { TurnBudget } from "./wire/turn-budget.ts";
 
-/** The HTTP port of a server. It decides whether a request may run, and passes the request to its route. */
+/** The HTTP port of a server. It checks each request, and passes it to its route. */
 export class HttpServer {
   readonly #host: HttpHost;
   readonly #turns: TurnBudget;
   readonly #listener: HttpListener;
   readonly #clients: LocalClients;
-  /** How many more requests of each kind may begin. */
-  readonly #room: Record<NonNullable<Route["counts"]> | "requests", number>;
+  readonly #admission: RequestAdmission;
 
   /** Listens on the port. Throws a KvraftError when this is not possible. */
   constructor(host: HttpHost) {
     const { env, settings, limits, log } = host;
     this.#host = host;
     this.#turns = new TurnBudget(env.clock);
-    this.#room = {
-      requests: Math.floor(settings.connections * callShareMax),
-      "event streams": Math.floor(settings.connections * streamShareMax),
-      // Each backup takes a thread, and disk space for the whole database.
-      backups: 1,
-      nothing: Number.POSITIVE_INFINITY,
-    };
+    this.#admission = new RequestAdmission(host);
     this.#listener = new HttpListener({
       ...{ env, log, address: settings.listen, turns: this.#turns },
-      connectionsMax: settings.connections,
+      connectionsMax: host.gateway.connectionsMax,
+      answered: (status) => host.monitor.httpAnswered(status),
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => this.#answer(head, exchange),
     });
@@ -52,41 +45,41 @@ export class HttpServer {
     this.#clients.close();
   }
 
-  async #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
-    try {
-      return await this.#route(head, exchange);
-    } catch (error) {
-      return httpErrorOf(error).response;
-    }
+  #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
+    return this.#route(head, exchange).catch((thrown: unknown) => {
+      const error = httpErrorOf(thrown);
+      // For Basic, a browser would open its own dialog in front of the console's.
+      const scheme = head.headers.has("kvraft-console") ? "Bearer" : "Basic";
+      if (error.status === 401)
+        error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;
+      return error.response;
+    });
   }
 
   async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
-    const [host, turns, clients] = [this.#host, this.#turns, this.#clients];
+    const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
     const { route, ofPath } = findRoute(head);
-    if (head.path.startsWith("/v1/")) {
-      checkOrigin(head);
-      checkHost(head, [host.address.host, host.settings.listen.host, ...host.settings.hosts]);
-    }
-    if (route.method !== "GET" && !route.isPublic && !this.#allowsWrites) throw writesAreOff();
+    const login = await admission.admit(head, exchange, route.isPublic === true);
     const given = await turns.run(() => parseParameters(ofPath, head.query, route.query ?? []));
     this.#checkKey(given);
     const body = await exchange.readBody(
       route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax,
     );
-    this.#takeRoom(route, exchange);
+    const release = admission.reserve(route.counts ?? "requests");
     let client: KVClient | undefined;
-    return route.answer({
-      ...{ host, given, headers: head.headers, body, exchange, turns },
-      get client() {
-        client ??= clients.of(exchange);
-        return client;
-      },
-    });
-  }
-
-  get #allowsWrites(): boolean {
-    const { allowWrites, listen } = this.#host.settings;
-    return allowWrites || isLoopback(listen.host);
+    try {
+      return await route.answer({
+        ...{ host, given, headers: head.headers, body, exchange, turns, admission },
+        get client() {
+          client ??= clients.of(login, exchange);
+          return client;
+        },
+      });
+    } finally {
+      // A stream counts until its end. An ordinary request does not, so that slow readers cannot use up that limit.
+      if (route.counts === undefined) release();
+      else exchange.defer(release);
+    }
   }
 
   #checkKey({ key }: Given): void {
@@ -98,20 +91,4 @@ export class HttpServer {
         `Cannot use a key of ${key.length} bytes: the limit is ${keyBytes}`,
       );
   }
-
-  #takeRoom({ counts }: Route, exchange: Exchange): void {
-    const kind = counts ?? "requests";
-    if (this.#room[kind] === 0) throw busy(`too many ${kind} are under way`);
-    this.#room[kind]--;
-    exchange.defer(() => this.#room[kind]++);
-  }
-}
-
-function writesAreOff(): HttpError {
-  return new HttpError(
-    403,
-    "WritesOff",
-    "Cannot write: users are off, and other machines can reach this HTTP port; " +
-      'turn users on with "kvraft auth enable", or set http.allowWrites to true',
-  );
 }

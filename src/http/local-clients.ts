@@ -1,5 +1,6 @@
 import { clientEndsOf, KVClient } from "../client/kv-client.ts";
 import type { Timer } from "../env/clock.ts";
+import type { Login } from "../kv/users/login.ts";
 import { busy } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
 import { callMsMax, clientIdleMsMax, clientsMax } from "./http-limits.ts";
@@ -13,10 +14,11 @@ interface Kept {
   usedAtMs: number;
 }
 
-/** The clients through which HTTP requests reach this server. Requests with the same credentials share one client. */
+/** The clients through which HTTP requests reach this server. Requests with the same login share one client. */
 export class LocalClients {
   readonly #host: HttpHost;
   readonly #kept = new Map<string, Kept>();
+  /** Undefined after `close`. */
   #sweep: Timer | undefined;
 
   constructor(host: HttpHost) {
@@ -25,9 +27,11 @@ export class LocalClients {
   }
 
   /** Returns a client that stays open until the exchange ends. Throws an HttpError if too many clients are in use. */
-  of(exchange: Exchange): KVClient {
-    const name = "";
-    const kept = this.#kept.get(name) ?? this.#open(name, exchange);
+  of(login: Login | undefined, exchange: Exchange): KVClient {
+    const { remote } = exchange.socket;
+    // The audit log names the address of a user, so two machines do not share a client.
+    const name = login === undefined ? "" : JSON.stringify([login, remote.replace(/:\d+$/, "")]);
+    const kept = this.#kept.get(name) ?? this.#open(name, login, remote);
     kept.requests++;
     exchange.defer(() => {
       kept.requests--;
@@ -38,13 +42,20 @@ export class LocalClients {
 
   close(): void {
     this.#sweep?.cancel();
+    this.#sweep = undefined;
     for (const name of this.#kept.keys()) this.#close(name);
   }
 
-  #open(name: string, { socket }: Exchange): Kept {
+  #open(name: string, login: Login | undefined, remote: string): Kept {
+    if (this.#sweep === undefined) throw busy("this server is stopping");
     if (this.#kept.size >= clientsMax) this.#makeRoom();
     const { clock } = this.#host.env;
-    const env = { clock, net: localDialer(clock, socket, this.#host.accept) };
+    const env = {
+      clock,
+      net: localDialer(clock, login === undefined ? "the HTTP port" : remote, (socket) =>
+        this.#host.gateway.accept(socket, login),
+      ),
+    };
     const client = new KVClient(clientEndsOf([this.#host.address], env), {
       env,
       timeoutMs: callMsMax,
@@ -58,7 +69,7 @@ export class LocalClients {
   #makeRoom(): void {
     const unused = [...this.#kept].filter(([, { requests }]) => requests === 0);
     const [oldest] = unused.sort(([, a], [, b]) => a.usedAtMs - b.usedAtMs);
-    if (oldest === undefined) throw busy(`requests with ${clientsMax} different credentials are under way`);
+    if (oldest === undefined) throw busy(`requests with ${clientsMax} different logins are under way`);
     this.#close(oldest[0]);
   }
 

@@ -5,18 +5,15 @@ import type { Bytes } from "../lib/bytes.ts";
 /** A local socket accepts at most this many bytes that the other side has not read. So one turn moves no more. */
 const windowBytes = 256 * 1024;
 
-/** The HTTP client for which a local connection acts. The server sees these fields as if that client had connected. */
-export type Origin = Pick<Socket, "remote">;
-
-/** Returns a Dialer whose connections all lead to `accept` in this process. They need no descriptor and no TLS. */
-export function localDialer(clock: Clock, origin: Origin, accept: (socket: Socket) => SocketHandler): Dialer {
+/** Returns a Dialer whose connections all lead to `accept` in this process, and appear there to come from `remote`. */
+export function localDialer(clock: Clock, remote: string, accept: (socket: Socket) => SocketHandler): Dialer {
   return {
     connect(_host, _port, opened) {
       let isCancelled = false;
       clock.soon(() => {
         if (isCancelled) return;
-        const dialled = new LocalSocket(clock, { remote: "this server" });
-        const accepted = new LocalSocket(clock, origin, dialled);
+        const dialled = new LocalSocket(clock, "this server");
+        const accepted = new LocalSocket(clock, remote, dialled);
         accepted.handler = accept(accepted);
         dialled.handler = opened(dialled);
       });
@@ -31,6 +28,8 @@ export function localDialer(clock: Clock, origin: Origin, accept: (socket: Socke
 
 class LocalSocket implements Socket {
   readonly remote: string;
+  /** The bytes never leave the process, so a port that demands TLS accepts them. */
+  readonly isEncrypted = true;
   handler: SocketHandler | undefined;
   readonly #clock: Clock;
   #other: LocalSocket = this;
@@ -43,9 +42,9 @@ class LocalSocket implements Socket {
   #needsDrain = false;
   #isScheduled = false;
 
-  constructor(clock: Clock, origin: Origin, other?: LocalSocket) {
+  constructor(clock: Clock, remote: string, other?: LocalSocket) {
     this.#clock = clock;
-    this.remote = origin.remote;
+    this.remote = remote;
     if (other !== undefined) [this.#other, other.#other] = [other, this];
   }
 

@@ -1,9 +1,13 @@
 import type { Socket, SocketHandler } from "../env/net.ts";
+import type { Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Member } from "../replica/members/members.ts";
+import type { Connection } from "../rpc/connection.ts";
 import { method } from "../rpc/method.ts";
 import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
+import type { Logins } from "../service/access/logins.ts";
+import type { ConnectionInfo } from "../service/connection-info.ts";
 import type { Node } from "./node.ts";
 import type { ServerPorts } from "./server-ports.ts";
 
@@ -19,6 +23,7 @@ export interface PeerAnswer {
 export class Gateway {
   readonly #ports: ServerPorts;
   readonly #node: () => Node | undefined;
+  readonly #logins = new WeakMap<SocketHandler, Login | undefined>();
   #answers: Promise<PeerAnswer[]> | undefined;
 
   constructor(ports: ServerPorts, node: () => Node | undefined) {
@@ -31,8 +36,31 @@ export class Gateway {
     return this.#ports.httpConnectionsMax;
   }
 
-  /** Treats a connection inside of this process like one to the client port. */
-  readonly accept = (socket: Socket): SocketHandler => this.#ports.accept(socket);
+  /** Whether users are on, as far as this node has applied the log. */
+  get usersAreOn(): boolean {
+    return this.#node()?.service.gate.isEnabled === true;
+  }
+
+  /** Checks a credential, with the same delays and audit records as on the native port. */
+  readonly logIn: Logins["login"] = (credential, origin, done) => {
+    const logins = this.#node()?.users.logins;
+    if (logins !== undefined) logins.login(credential, origin, done);
+    else done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
+  };
+
+  /** Treats a connection inside of this process like one to the client port on which `login` has logged in. */
+  accept(socket: Socket, login: Login | undefined): SocketHandler {
+    const link = this.#ports.accept(socket);
+    this.#logins.set(link, login);
+    return link;
+  }
+
+  /** Called after the hello of every connection. Gives those from `accept` their user, and their label in the metrics. */
+  greeted({ link, context }: Connection<ConnectionInfo>): void {
+    if (!this.#logins.has(link)) return;
+    context!.login = this.#logins.get(link);
+    context!.series = this.#node()?.requestMeter.byProtocol.http;
+  }
 
   /** Asks the other members for their status. Callers at the same time share the answers, so they cannot flood a peer. */
   askPeersForStatus(): Promise<PeerAnswer[]> {

@@ -351,6 +351,7 @@ export class KVServer {
     connection.link.traffic = isPeer ? this.#node?.replica.peers.traffic : this.#node?.clientTraffic;
     connection.context = { purpose, peer, bootId, address, clientAddress, level, isDirty: false };
     if (!isPeer) connection.context.series = this.#node?.requestMeter.byProtocol.native;
+    this.gateway.greeted(connection);
     if (peer !== undefined && hello.start !== undefined) {
       this.#acceptedPeers.add(peer, bootId, hello.purpose, connection);
       this.#node?.replica.cameBack(peer, hello.start, hello.address);

@@ -25,6 +25,7 @@ import { RequestMeter } from "../service/request-meter.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
 import { ClusterWatch } from "./monitor/cluster-watch.ts";
+import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
 import { StallWatch, stallParts } from "./monitor/stall-watch.ts";
 import { NodeUsers } from "./node-users.ts";
@@ -255,6 +256,7 @@ export class Node {
       ...statusOf(ownProfile(config, level), replica),
       watches: this.service.watches.count,
       ...(problems.length > 0 && { problems }),
+      requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.#memberRequests.followers() } : {}),
     };

@@ -1,11 +1,13 @@
 /** Permissions as `role grant` reads them. `role show` prints the same words, so that a line can be copied. */
+
 import type { Role, RolePermission } from "../../client/kv-client.ts";
+import { roleJson } from "../../client/record-json.ts";
 import { accesses } from "../../kv/users/user-change.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
 import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
-import { decodeArgument, encodeText, jsonField, jsonLine } from "../output.ts";
+import { decodeArgument, encodeText, jsonLine } from "../output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 
 export const permissionFlags: readonly Flag[] = [
@@ -50,8 +52,6 @@ export function permissionLines({ permissions }: Role, { encoding }: Settings): 
   return permissions.map((permission) => `${permission.access} ${keysOf(permission)}\n`);
 }
 
-export function roleJsonLine({ name, permissions }: Role, { encoding }: Settings): string {
-  const fieldsOf = ({ access, ...keys }: RolePermission) =>
-    Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
-  return jsonLine({ name, permissions: permissions.map(fieldsOf) });
+export function roleJsonLine(role: Role, { encoding }: Settings): string {
+  return jsonLine(roleJson(role, encoding));
 }

@@ -1,4 +1,3 @@
-import { statusOfReply } from "../../client/cluster-status.ts";
 import type { ServerConfig } from "../../config/config.ts";
 import type { HttpSettings } from "../../config/http-settings.ts";
 import { realEnv } from "../../env/real-env.ts";
@@ -21,17 +20,11 @@ export function openHttpPort(
   log: HttpHost["log"],
   env: HttpHost["env"] = realEnv(),
 ): HttpServer {
-  const { gateway, address } = server;
+  const { gateway, monitor, address } = server;
   const port = new HttpServer({
-    ...{ env, limits, log, address, parseTransaction },
-    settings: { ...http, connections: gateway.connectionsMax },
+    ...{ env, limits, log, address, gateway, monitor, parseTransaction },
+    settings: http,
     build: buildOfProgram(),
-    accept: gateway.accept,
-    statusOfPeers: async () =>
-      (await gateway.askPeersForStatus()).map(({ member: { nodeId, name, address }, result }) => ({
-        ...{ nodeId, ...(name !== undefined && { name }) },
-        ...statusOfReply(address, result),
-      })),
     saveBackup: saveInThread,
   });
   void server.stopped.then(() => port.close());

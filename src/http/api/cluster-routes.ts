@@ -1,3 +1,4 @@
+import { statusOfReply } from "../../client/cluster-status.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../http-error.ts";
 import { type HttpResponse, jsonResponse } from "../wire/response.ts";
@@ -12,7 +13,14 @@ export const clusterRoutes: readonly Route[] = [
     responses: { 200: "Status" },
     answer: async ({ client, host }) => {
       const own = (await client.status())[0]!;
-      const nodes = [own, ...(await host.statusOfPeers())].sort((a, b) => a.address.localeCompare(b.address));
+      const peers = (await host.gateway.askPeersForStatus()).map(
+        ({ member: { nodeId, name, address }, result }) => ({
+          nodeId,
+          name,
+          ...statusOfReply(address, result),
+        }),
+      );
+      const nodes = [own, ...peers].sort((a, b) => a.address.localeCompare(b.address));
       return jsonResponse({ leader: own.leader || null, self: own.nodeId, nodes });
     },
   },

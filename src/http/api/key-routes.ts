@@ -1,4 +1,5 @@
 import { type Comparison, compare, type KeyRecord, operations } from "../../client/kv-client.ts";
+import { KVError } from "../../client/kv-error.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { badRequest, HttpError, quoted } from "../http-error.ts";
@@ -89,13 +90,24 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const conditions = conditionsOf(call);
   // The result of this question is one bit. The previous record could be too large for the servers to keep for a retry.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
-  const done = await client
-    .transaction()
-    .if(...conditions)
-    .then(isNew, operations.put(key, body, lifetime))
-    .run();
-  if (!done.isTrue) throw conditionFalse(done.revision);
-  return written(done.revision, done.results[0].isTrue ? 201 : 200);
+  try {
+    const done = await client
+      .transaction()
+      .if(...conditions)
+      .then(isNew, operations.put(key, body, lifetime))
+      .run();
+    if (!done.isTrue) throw conditionFalse(done.revision);
+    return written(done.revision, done.results[0].isTrue ? 201 : 200);
+  } catch (error) {
+    // A user who may only write must not learn whether the key was new.
+    if (
+      !(error instanceof KVError && error.code === "ErrPermission") ||
+      error.outcome !== "refused" ||
+      conditions.length > 0
+    )
+      throw error;
+    return written(await client.put(key, body, lifetime), 200);
+  }
 }
 
 function written(revision: number, status: number): HttpResponse {

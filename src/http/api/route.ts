@@ -1,6 +1,7 @@
 import type { KVClient } from "../../client/kv-client.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { HttpHost } from "../http-host.ts";
+import type { Counted, RequestAdmission } from "../request-admission.ts";
 import type { Exchange } from "../wire/exchange.ts";
 import type { HttpResponse } from "../wire/response.ts";
 import type { TurnBudget } from "../wire/turn-budget.ts";
@@ -14,6 +15,7 @@ export interface ApiCall {
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Bytes;
   readonly exchange: Exchange;
+  readonly admission: RequestAdmission;
   readonly turns: TurnBudget;
   /** A client of this server with the credentials of the request. Reading this property opens the client. */
   readonly client: KVClient;
@@ -35,7 +37,7 @@ export interface Route {
   /** Whether the route needs no login, and changes nothing. */
   readonly isPublic?: true;
   /** The limit that the request counts towards. Default: the limit of ordinary requests. */
-  readonly counts?: "event streams" | "backups" | "nothing";
+  readonly counts?: Counted;
   /** Rejects with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
 }

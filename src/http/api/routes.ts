@@ -2,11 +2,13 @@ import { HttpError, quoted } from "../http-error.ts";
 import type { RequestHead } from "../wire/request-head.ts";
 import { jsonResponse } from "../wire/response.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
+import { healthRoutes } from "./health-routes.ts";
 import { keyRoutes } from "./key-routes.ts";
 import { leaseRoutes } from "./lease-routes.ts";
 import { listRoutes } from "./list-routes.ts";
 import { openApiDocument } from "./open-api.ts";
 import type { Route } from "./route.ts";
+import { userRoutes } from "./user-routes.ts";
 import { watchRoute } from "./watch-route.ts";
 
 export const routes: readonly Route[] = [
@@ -15,6 +17,8 @@ export const routes: readonly Route[] = [
   watchRoute,
   ...leaseRoutes,
   ...clusterRoutes,
+  ...userRoutes,
+  ...healthRoutes,
   {
     method: "GET",
     path: "/version",
@@ -32,6 +36,7 @@ export const routes: readonly Route[] = [
     summary: "Describe this API",
     responses: { 200: "application/json" },
     isPublic: true,
+    counts: "nothing",
     answer: ({ host, turns }) => turns.run(() => jsonResponse(openApiDocument(routes, host.build.version))),
   },
 ];

@@ -129,6 +129,22 @@ export const schemas = {
       ),
     ),
   }),
+  Figures: open({
+    ...{ members: whole, reads: whole, writes: whole, refusals: whole },
+    latency: open({ boundsMs: listOf({ type: "number" }), counts: listOf(whole) }),
+  }),
+  Auth: open({ usersOn: truth, writesAllowed: truth }, { user: text }),
+  Login: closed({ user: text, password: text }),
+  Token: open({ token: text, lifeMs: whole }),
+  Users: open({ users: listOf(open({ name: text, roles: listOf(text), hasPassword: truth })) }),
+  NewUser: closed({ name: text }, { password: text }),
+  Password: closed({ password: text }),
+  Roles: open({ roles: listOf(open({ name: text, permissions: listOf(named("Permission")) })) }),
+  NewRole: closed({ name: text }),
+  Permission: closed(
+    { access: oneOf("read", "write", "readwrite") },
+    { ...bytes("key"), ...bytes("prefix"), ...bytes("start"), ...bytes("end") },
+  ),
   Version: open({ version: text, commit: text, runtime: text }),
 };
 

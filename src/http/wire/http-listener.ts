@@ -4,7 +4,7 @@ import type { Address } from "../../lib/address.ts";
 import { HeldBytes } from "../../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
 import { HttpError } from "../http-error.ts";
-import { idleMsMax, sweepEveryMs } from "../http-limits.ts";
+import { idleMsMax, stopMsMax, sweepEveryMs } from "../http-limits.ts";
 import { Exchange } from "./exchange.ts";
 import type { RequestHead } from "./request-head.ts";
 import type { HttpResponse } from "./response.ts";
@@ -19,6 +19,8 @@ export interface HttpListenerOptions {
   /** The memory for the requests and responses of all connections together. */
   readonly bytesMax: number;
   readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
+  /** Called for each response, also for that to a request that cannot be read. */
+  readonly answered: (status: number) => void;
   readonly log: (level: "error" | "warn", line: string) => void;
 }
 
@@ -31,6 +33,7 @@ export class HttpListener implements StreamOwner {
   readonly #streams = new Set<SocketStream>();
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
+  #isClosing = false;
   #sweep: Timer | undefined;
 
   constructor(options: HttpListenerOptions) {
@@ -48,10 +51,15 @@ export class HttpListener implements StreamOwner {
     return this.#acceptor.port;
   }
 
+  /** Takes no more requests. The responses under way get a moment to leave. */
   close(): void {
+    this.#isClosing = true;
     this.#acceptor.close();
     this.#sweep?.cancel();
-    for (const stream of this.#streams) stream.terminate();
+    if (this.#streams.size === 0) return;
+    this.clock.after(stopMsMax, () => {
+      for (const stream of this.#streams) stream.terminate();
+    });
   }
 
   gone(stream: SocketStream, problem: string | undefined): void {
@@ -90,8 +98,10 @@ export class HttpListener implements StreamOwner {
   /** Answers one request. Returns whether another one may follow. */
   async #exchange(stream: SocketStream): Promise<boolean> {
     using exchange = new Exchange(stream, this.clock, this.#options.turns);
-    await exchange.respond(await this.#responseOf(exchange));
-    return !exchange.isLast;
+    const response = await this.#responseOf(exchange);
+    this.#options.answered(response.status);
+    await exchange.respond(response);
+    return !exchange.isLast && !this.#isClosing;
   }
 
   async #responseOf(exchange: Exchange): Promise<HttpResponse> {

@@ -38,6 +38,9 @@ export function parseRequestHead(text: string): RequestHead {
   const headers = parseHeaders(lines);
   const isOld = minor === "0";
   if (!isOld && !headers.has("host")) throw badRequest("the header Host is missing");
+  // Ignoring these headers would store other bytes than the client means.
+  if (headers.has("content-encoding") || headers.has("content-range"))
+    throw badRequest("Content-Encoding and Content-Range are not supported; send the whole body as it is");
   const mark = target.includes("?") ? target.indexOf("?") : target.length;
   return {
     method,

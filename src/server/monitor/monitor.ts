@@ -1,12 +1,12 @@
 import type { ServerConfig } from "../../config/config.ts";
 import type { Env } from "../../env/env.ts";
 import type { ProcessUsage } from "../../env/process-usage.ts";
-import { bucketBoundsMs } from "../../lib/histogram.ts";
 import type { Node } from "../node.ts";
 import type { ServerPorts } from "../server-ports.ts";
 import { by, Exposition } from "./exposition.ts";
 import { type HealthCheck, liveChecks, readyChecks } from "./health-checks.ts";
 import { writeNodeMetrics } from "./node-metrics.ts";
+import { type RequestSummary, summaryOf } from "./request-summary.ts";
 
 export interface MonitorOptions {
   readonly env: Env;
@@ -18,15 +18,6 @@ export interface MonitorOptions {
   readonly isStopping: () => boolean;
   /** Returns the certificates in use, each with the end of its validity in ms since 1970. */
   readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
-}
-
-/** The requests that a server has answered since its start. */
-export interface RequestSummary {
-  readonly reads: number;
-  readonly writes: number;
-  readonly refusals: number;
-  /** `counts[n]` counts the requests above bound n - 1, up to bound n. The last count has no upper bound. */
-  readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
 }
 
 /** Tells an operator's tools how a server is. No method waits for the disk or for another member. */
@@ -58,18 +49,7 @@ export class Monitor {
   }
 
   summary(): RequestSummary {
-    const requests = this.#options.node()?.requestMeter;
-    const sums = {
-      reads: 0,
-      writes: 0,
-      refusals: requests?.refusals.reduce((sum, count) => sum + count) ?? 0,
-    };
-    const counts = new Array<number>(bucketBoundsMs.length + 1).fill(0);
-    for (const { isWrite, durations } of requests?.series ?? []) {
-      sums[isWrite ? "writes" : "reads"] += durations.count;
-      for (const [bucket, count] of durations.counts.entries()) counts[bucket]! += count;
-    }
-    return { ...sums, latency: { boundsMs: bucketBoundsMs, counts } };
+    return summaryOf(this.#options.node()?.requestMeter);
   }
 
   /** Counts a response of the HTTP port. */

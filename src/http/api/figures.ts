@@ -1,0 +1,35 @@
+import { replyOf } from "../../client/call-reply.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import type { CallResult } from "../../rpc/pending-calls.ts";
+import type { Figures, HttpHost } from "../http-host.ts";
+
+/** Adds up the figures of all members that answer. A follower's own figures say little: clients prefer the leader. */
+export async function figuresOfCluster({
+  gateway,
+  monitor,
+}: HttpHost): Promise<Figures & { members: number }> {
+  const own = monitor.summary();
+  const all = [own, ...(await gateway.askPeersForStatus()).flatMap(({ result }) => figuresIn(result) ?? [])];
+  const sum = (pick: (figures: Partial<Figures>) => unknown) =>
+    all.map(pick).reduce<number>((total, count) => total + (typeof count === "number" ? count : 0), 0);
+  const counts = own.latency.counts.map((_, bucket) => sum(({ latency }) => latency?.counts?.[bucket]));
+  return {
+    members: all.length,
+    reads: sum(({ reads }) => reads),
+    writes: sum(({ writes }) => writes),
+    refusals: sum(({ refusals }) => refusals),
+    latency: { boundsMs: own.latency.boundsMs, counts },
+  };
+}
+
+/** Returns the unchecked figures in the status of a peer. A peer before version 0.5.0 has none. */
+function figuresIn(result: CallResult): Partial<Figures> | undefined {
+  const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
+  try {
+    return reply.kind !== "failure" && reply.status === "OK"
+      ? { ...JSON.parse(reply.payload).requests }
+      : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,70 @@
+import { HttpError, quoted } from "../http-error.ts";
+import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { figuresOfCluster } from "./figures.ts";
+import type { ApiCall, Route } from "./route.ts";
+
+const questions = {
+  live: "whether this server works or needs a restart",
+  ready: "whether this server can answer requests",
+};
+
+export const healthRoutes: readonly Route[] = [
+  ...(["live", "ready"] as const).flatMap((kind): Route[] => {
+    const all: Route = {
+      method: "GET",
+      path: `/${kind}z`,
+      name: kind,
+      summary: `Check ${questions[kind]}`,
+      query: ["verbose"],
+      responses: { 200: "text/plain", 503: "text/plain" },
+      isPublic: true,
+      counts: "nothing",
+      answer: (call) => probe(kind, call),
+    };
+    return [
+      all,
+      { ...all, path: `${all.path}/{check}`, name: `${kind}Check`, summary: `Run one check of ${all.path}` },
+    ];
+  }),
+  {
+    method: "GET",
+    path: "/metrics",
+    name: "metrics",
+    summary: "Read the metrics, in the text format of Prometheus or as OpenMetrics",
+    responses: { 200: "text/plain" },
+    counts: "nothing",
+    answer: async ({ host, headers, turns }) => {
+      const { contentType, body } = await turns.run(() =>
+        host.monitor.scrape(headers.get("accept")?.slice(0, 1024)),
+      );
+      return { status: 200, headers: { "Content-Type": contentType }, body };
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/figures",
+    name: "figures",
+    summary: "Count the requests that all members have answered since their starts, and how long they took",
+    responses: { 200: "Figures" },
+    answer: async ({ host }) => jsonResponse(await figuresOfCluster(host)),
+  },
+];
+
+/** The lines have the form that Kubernetes uses for its own checks. */
+function probe(kind: "live" | "ready", { host, given }: ApiCall): HttpResponse {
+  const all = host.monitor.checks(kind);
+  const checks = all.filter(({ name }) => given.check === undefined || name === given.check);
+  if (checks.length === 0) {
+    const names = all.map(({ name }) => name).join(", ");
+    throw new HttpError(404, "NoPath", `There is no check ${quoted(given.check!)}; wanted one of ${names}`);
+  }
+  const passes = checks.every(({ isOk }) => isOk);
+  const lines = checks
+    .filter(({ isOk }) => given.verbose || !isOk)
+    .map(({ name, isOk, reason }) => (isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${reason}\n`));
+  return {
+    status: passes ? 200 : 503,
+    headers: { "Content-Type": "text/plain; charset=utf-8", ...(!passes && { "Retry-After": "1" }) },
+    body: `${lines.join("")}${passes ? "ok" : `not ${kind}`}\n`,
+  };
+}

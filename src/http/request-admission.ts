@@ -1,0 +1,85 @@
+import type { Login } from "../kv/users/login.ts";
+import type { Credential } from "../kv/users/user-messages.ts";
+import { parseAuthorization, unauthenticated } from "./authorization.ts";
+import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
+import { busy, HttpError } from "./http-error.ts";
+import type { HttpHost, LoggedIn } from "./http-host.ts";
+import { callMsMax, connectionShares } from "./http-limits.ts";
+import type { Exchange } from "./wire/exchange.ts";
+import type { RequestHead } from "./wire/request-head.ts";
+
+/** The kinds of work that have a limit of their own. */
+export type Counted = keyof typeof connectionShares | "nothing";
+
+/** Decides whether a request may begin: by its origin, by its credentials, and by the work that is under way. */
+export class RequestAdmission {
+  readonly #host: HttpHost;
+  readonly #isOpenForWrites: boolean;
+  readonly #underWay = new Map<Counted, number>();
+
+  constructor(host: HttpHost) {
+    this.#host = host;
+    this.#isOpenForWrites = host.settings.allowWrites || isLoopback(host.settings.listen.host);
+  }
+
+  get allowsWrites(): boolean {
+    return this.#isOpenForWrites || this.#host.gateway.usersAreOn;
+  }
+
+  /** Returns the user of the request, or rejects with an HttpError. The service checks the user's permissions later. */
+  async admit(head: RequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
+    const { gateway, settings, address } = this.#host;
+    const isApi = head.path.startsWith("/v1/");
+    if (isApi) checkOrigin(head);
+    const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
+    // With users or TLS, a page under a foreign name lacks the password or fails the check of the certificate.
+    if (isApi && !gateway.usersAreOn)
+      checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
+    if (isPublic) return undefined;
+    if (login === undefined && gateway.usersAreOn)
+      throw unauthenticated(
+        "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login",
+      );
+    if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
+    const problem = "users are off, and other machines can reach this HTTP port";
+    const advice = 'turn users on with "kvraft auth enable", or set http.allowWrites to true';
+    throw new HttpError(403, "WritesOff", `Cannot write: ${problem}; ${advice}`);
+  }
+
+  /** Checks the credentials of a request. Returns undefined if it has none. Rejects with an HttpError. */
+  async identify(headers: RequestHead["headers"], exchange: Exchange): Promise<LoggedIn | undefined> {
+    const header = headers.get("authorization");
+    if (header !== undefined) return this.logIn(parseAuthorization(header), exchange);
+    return undefined;
+  }
+
+  async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
+    // A flood of passwords must not keep out the users who have a token or a certificate.
+    const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
+    const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
+    const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
+    this.#host.gateway.logIn(credential, { remote: socket.remote }, (verdict) => {
+      if ("login" in verdict) resolve(verdict);
+      else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));
+      else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
+    });
+    try {
+      return await promise;
+    } finally {
+      timer.cancel();
+      release();
+    }
+  }
+
+  /** Counts one piece of work until the returned function is called. Throws an HttpError at the limit. */
+  reserve(kind: Counted): () => void {
+    const count = this.#underWay.get(kind) ?? 0;
+    if (
+      kind !== "nothing" &&
+      count >= Math.max(1, Math.floor(this.#host.gateway.connectionsMax * connectionShares[kind]))
+    )
+      throw busy(`the limit of ${kind} at the same time is ${count}`);
+    this.#underWay.set(kind, count + 1);
+    return () => this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
+  }
+}

@@ -1,0 +1,25 @@
+import { bucketBoundsMs } from "../../lib/histogram.ts";
+import type { RequestMeter } from "../../service/request-meter.ts";
+
+/** The requests that a server has answered since its start. */
+export interface RequestSummary {
+  readonly reads: number;
+  readonly writes: number;
+  readonly refusals: number;
+  /** `counts[n]` counts the requests above bound n - 1, up to bound n. The last count has no upper bound. */
+  readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
+}
+
+export function summaryOf(requests: RequestMeter | undefined): RequestSummary {
+  const sums = {
+    reads: 0,
+    writes: 0,
+    refusals: requests?.refusals.reduce((sum, count) => sum + count) ?? 0,
+  };
+  const counts = new Array<number>(bucketBoundsMs.length + 1).fill(0);
+  for (const { isWrite, durations } of requests?.series ?? []) {
+    sums[isWrite ? "writes" : "reads"] += durations.count;
+    for (const [bucket, count] of durations.counts.entries()) counts[bucket]! += count;
+  }
+  return { ...sums, latency: { boundsMs: bucketBoundsMs, counts } };
+}

@@ -1,0 +1,74 @@
+import { expect, test } from "bun:test";
+import { HttpWorld } from "./http-world.ts";
+
+// Goal: when members fail, the status of a response says exactly what has happened to the request.
+
+test("increments are applied once, and a stream misses none, while the leader dies", async () => {
+  const world = await HttpWorld.start(3);
+  const asked = { at: world.follower, body: '{"then":[{"type":"increment","key":"n"}]}' };
+  const stream = await world.send("GET /v1/watch?key=n").has("progress");
+  const sent = [];
+  for (let n = 0; n < 60; n++) {
+    sent.push(world.send("POST /v1/txn", asked));
+    if (n === 40) world.leader!.crash();
+    await world.run(1);
+  }
+  const sums: number[] = [];
+  for (const each of sent) sums.push(Number((await each.end()).json.results[0].value));
+  expect(sums.sort((a, b) => a - b)).toEqual(sent.map((_, n) => n + 1));
+  await world.run(100);
+  expect(stream.events.map(({ value }) => Number(value))).toEqual(sums);
+});
+
+test("without a majority: 504 for a proposed write, 503 for the rest, and streams end", async () => {
+  const world = await HttpWorld.start(3);
+  const at = world.leader!;
+  expect((await world.ask("GET /readyz", { at })).body).toBe("ok\n");
+  const stream = await world.send("GET /v1/watch", { at }).has("progress");
+  for (const machine of world.machines) machine.mute(machine !== at);
+  const proposed = world.send("PUT /v1/kv/proposed", { at });
+  await world.skip(2.9);
+  const ready = await world.ask("GET /readyz?verbose", { at });
+  expect([ready.status, ready.body]).toEqual([
+    503,
+    expect.stringContaining("[+]member ok\n[-]leader failed: "),
+  ]);
+  expect([
+    await world.statusOf("GET /livez", { at }),
+    await world.statusOf("GET /readyz/member", { at }),
+  ]).toEqual([200, 200]);
+  const [late, read, status] = ["PUT /v1/kv/late", "GET /v1/kv/a", "GET /v1/status"].map((line) =>
+    world.send(line, { at }),
+  );
+  await world.skip(6);
+  expect([proposed.status, proposed.json.error.outcome]).toEqual([504, "unknown"]);
+  expect([late!.status, late!.header("Retry-After"), read!.status]).toEqual([503, "1", 503]);
+  expect(status!.body.match(/"reachable":false/g)).toHaveLength(2);
+  expect((await stream.end()).received).toContain('event: failure\ndata: {"error":{"code":"Unreachable"');
+  for (const machine of world.machines) machine.mute(false);
+  expect(await world.statusOf("GET /v1/kv/proposed", { at })).toBe(200);
+  expect(await world.statusOf("PUT /v1/kv/late", { at })).toBe(201);
+});
+
+test("a server without a cluster is live and not ready, and serves keys when the cluster has formed", async () => {
+  const world = new HttpWorld(2);
+  const at = world.machines[0]!;
+  world.serve(at);
+  expect([await world.statusOf("GET /livez"), await world.statusOf("GET /readyz")]).toEqual([200, 503]);
+  expect((await world.ask("GET /v1/status")).json.nodes).toMatchObject([{ role: "waiting" }]);
+  const put = world.send("PUT /v1/kv/a");
+  world.serve(world.machines[1]!);
+  expect((await put.end()).status).toBe(201);
+});
+
+test("a server that stops answers the requests under way, and ends its streams in order", async () => {
+  const world = await HttpWorld.start(3);
+  const at = world.follower;
+  const stream = await world.send("GET /v1/watch").has("progress");
+  for (const machine of world.machines) machine.isDiskHung = machine !== at;
+  const put = world.send("PUT /v1/kv/a");
+  await world.run(50);
+  await at.stop();
+  expect((await put.end()).status).toBe(504);
+  expect((await stream.end()).received).toMatch(/event: failure\n.*stopping.*\n\n\r\n0\r\n\r\n$/);
+});
