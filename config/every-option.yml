@@ -68,6 +68,17 @@ servers:
 # - connections: 2048    the most connections; a quarter of them may be event streams
 # http: {}
 
+# TLS for clients, mutual TLS between the members (each needs a peerPort), and the key that members without TLS share. All
+# are off by default. A server reads the files again when they change. docs/tls.md has the steps.
+## tls:
+##   cert: certs/127.0.0.1.crt
+##   key: certs/127.0.0.1.key
+##   clientCa: certs/ca.crt
+##   clientAuth: required      # none, optional or required; the default is required with clientCa, and none without
+##   crl: certs/ca.crl
+## peerTls: {cert: certs/127.0.0.1.crt, key: certs/127.0.0.1.key, ca: certs/ca.crt, crl: certs/ca.crl}
+## clusterKey: [certs/cluster.key]  # the first is used, all are accepted
+
 # How much of the past can be read, as "kvraft get --revision" and "kvraft history" do. What keeps the least applies. The
 # leader's setting counts. The last minute is always kept, and for some minutes what clients are reading: 0 keeps only that.
 # history:

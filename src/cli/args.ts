@@ -3,6 +3,7 @@ import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
+import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
 
 /** The flags that every command takes. They may come before or after the name of the command. */
@@ -29,6 +30,7 @@ export const globalFlags: readonly Flag[] = [
     value: "NAME",
     summary: "log in; the password is typed, or in KVRAFT_PASSWORD or KVRAFT_PASSWORD_FILE",
   },
+  ...tlsFlags,
   { name: "output", short: "o", value: "plain|json", summary: "the format of results (default: plain)" },
   { name: "hex", summary: "read and print keys and values as hexadecimal digits" },
   { name: "base64", summary: "read and print keys and values as base64 digits" },
@@ -307,6 +309,7 @@ function settingsOf(values: ReadonlyMap<string, string | true>): Settings {
     endpoints: text("endpoints"),
     user: text("user"),
     timeoutMs: timeoutOf(text("timeout")),
+    ...tlsOfFlags(values),
     format,
     encoding,
   };

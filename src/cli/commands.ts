@@ -1,5 +1,11 @@
 import { flagsIn, parseCommandLine } from "./args.ts";
 import { authResetCommand } from "./auth/reset.ts";
+import { certCaCommand } from "./cert/ca.ts";
+import { certClientCommand } from "./cert/client.ts";
+import { certKeyCommand } from "./cert/key.ts";
+import { certRevokeCommand } from "./cert/revoke.ts";
+import { certServerCommand } from "./cert/server.ts";
+import { certShowCommand } from "./cert/show.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
 import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
@@ -25,6 +31,17 @@ export const groups: readonly CommandGroup[] = [
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: clusterCommands },
   { title: "Users and roles", commands: accessCommands },
+  {
+    title: "Certificates",
+    commands: [
+      certCaCommand,
+      certServerCommand,
+      certClientCommand,
+      certShowCommand,
+      certRevokeCommand,
+      certKeyCommand,
+    ],
+  },
   {
     title: "Backup and repair",
     commands: [

@@ -1,5 +1,6 @@
 import type { SnapshotSource } from "../backup/save.ts";
 import type { KVClient, KVClientOptions, SnapshotOptions } from "../client/kv-client.ts";
+import type { ClientTlsConfig } from "../config/config.ts";
 import type { Address } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
@@ -234,6 +235,7 @@ export interface Settings {
   readonly endpoints: string | undefined;
   readonly user?: string | undefined;
   readonly timeoutMs: number | undefined;
+  readonly tls?: ClientTlsConfig;
   readonly format: "plain" | "json";
   readonly encoding: Encoding;
 }

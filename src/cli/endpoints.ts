@@ -1,9 +1,15 @@
 import { parseClientConfig } from "../config/client-config.ts";
-import { type ClientConfig, configBytesMax, defaultTimeoutMs } from "../config/config.ts";
+import {
+  type ClientConfig,
+  type ClientTlsConfig,
+  configBytesMax,
+  defaultTimeoutMs,
+} from "../config/config.ts";
 import { misspeltClientVariables } from "../config/given-settings.ts";
 import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { resolveTls } from "./cert/tls-flags.ts";
 import type { Context, Settings } from "./context.ts";
 
 /** The servers to ask and the time limit of a request. */
@@ -14,6 +20,8 @@ export interface Endpoints {
   readonly clusterId?: string | undefined;
   /** Where the servers were configured, for messages: `--endpoints`, `KVRAFT_ENDPOINTS`, a file, or `the default`. */
   readonly source: string;
+  /** Absent without TLS. */
+  readonly tls?: ClientTlsConfig;
 }
 
 const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ host: "127.0.0.1", port }));
@@ -40,12 +48,13 @@ export async function resolveEndpoints(context: Context, settings: Settings): Pr
       ? await readConfigFile(context, settings)
       : undefined;
   const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
-  if (listed !== undefined) return { ...listed, timeoutMs, clusterId: file?.config.clusterId };
+  const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
+  if (listed !== undefined) return { ...listed, ...tls, timeoutMs, clusterId: file?.config.clusterId };
   if (file !== undefined) {
     const { servers, clusterId } = file.config;
-    return { servers, clusterId, timeoutMs, source: file.path };
+    return { servers, clusterId, timeoutMs, source: file.path, ...tls };
   }
-  return { servers: defaultServers, timeoutMs, source: "the default" };
+  return { servers: defaultServers, timeoutMs, source: "the default", ...tls };
 }
 
 /**

@@ -18,11 +18,11 @@ export class NewFile implements Pick<Output, "send"> {
   #isClosed = false;
 
   /** Creates the temporary file. Throws a KvraftError if that fails, or if `path` already exists. */
-  constructor(path: string) {
+  constructor(path: string, mode = 0o666) {
     this.#path = path;
     this.#partPath = `${path}.part${process.pid}`;
     if (fs.lstatSync(path, { throwIfNoEntry: false }) !== undefined) throw this.#exists();
-    this.#descriptor = this.#attempt(() => fs.openSync(this.#partPath, "wx", 0o666));
+    this.#descriptor = this.#attempt(() => fs.openSync(this.#partPath, "wx", mode));
   }
 
   async send(data: Bytes): Promise<boolean> {

@@ -17,13 +17,11 @@ export async function withClient(
 ): Promise<number> {
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
-  const { servers, timeoutMs, clusterId, source } = await resolveEndpoints(context, settings);
-  const client = await context.openClient(
-    servers,
-    timeoutMs,
-    clusterId,
-    await loginOptions(context, settings),
-  );
+  const { servers, timeoutMs, clusterId, source, tls } = await resolveEndpoints(context, settings);
+  const client = await context.openClient(servers, timeoutMs, clusterId, {
+    ...(await loginOptions(context, settings)),
+    ...(tls && { tls }),
+  });
   try {
     return await run(client, timeoutMs);
   } catch (error) {

@@ -6,6 +6,7 @@ import { realClientEnv } from "../env/client-env.ts";
 import type { Address } from "../lib/address.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { ClientEnd, ClientEndOptions } from "../rpc/client-end.ts";
+import { withCredentials } from "../rpc/dial-credentials.ts";
 import { ExpectedCluster } from "../rpc/expected-cluster.ts";
 import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
@@ -14,6 +15,7 @@ import type { Change, SendChange } from "./change.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
+import { credentialsOf } from "./client-tls.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
 import { KVError } from "./kv-error.ts";
 import { LeaderCalls } from "./leader-calls.ts";
@@ -50,13 +52,20 @@ export class ClientCore {
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
     checkEnds(ends);
-    this.env = options.env ?? realClientEnv();
+    const env = options.env ?? realClientEnv();
+    const credentials =
+      options.tls === undefined
+        ? ends.find((end) => end.credentials)?.credentials
+        : credentialsOf(options.tls);
+    this.env = credentials === undefined ? env : { ...env, net: withCredentials(env.net, credentials) };
+    if (credentials !== undefined) for (const end of ends) end.useCredentials(credentials);
     this.timeoutMs = checkTimeout(options.timeoutMs ?? configuredTimeoutOf(ends) ?? defaultTimeoutMs);
     const attemptMs = Math.min(attemptTimeoutMs, this.timeoutMs);
     this.cluster = new ExpectedCluster(
       checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,
     );
-    this.credentials = Credentials.of(options);
+    const usesCertificate = options.usesCertificate ?? credentials?.tls?.().own !== undefined;
+    this.credentials = Credentials.of({ ...options, usesCertificate });
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.failsFast = options.failFast === true;

@@ -5,10 +5,13 @@ import { readConfigFile } from "../env/read-config-file.ts";
 import { supportedLevel } from "../kv/level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
+import { withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
+import type { TlsOptions } from "./client-options.ts";
+import { credentialsOf } from "./client-tls.ts";
 import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./given-options.ts";
 
 /** Remembers the `timeout` (ms) of the configuration file from which `getClientEnds` created each connection. */
@@ -20,16 +23,21 @@ export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefi
 }
 
 /**
- * Reads a client configuration file (YAML: `servers`, `timeout` and `clusterId`), and returns one ClientEnd (a connection
+ * Reads a client configuration file (`servers`, `timeout`, `clusterId`, `tls`), and returns one ClientEnd (a connection
  * to one server) for each server. A client that gets these connections uses the file's `timeout` and `clusterId` as its
  * defaults. Throws a KvraftError with the code `CONFIG` when the file is missing or wrong.
  */
 export function getClientEnds(path: string): ClientEnd[] {
   const text = readConfigFile(path, configBytesMax);
-  const { servers, clusterId, timeoutMs } = parseClientConfig(text, path);
-  const ends = clientEndsOf(servers, realClientEnv(), clusterId);
+  const { servers, clusterId, timeoutMs, tls } = parseClientConfig(text, path);
+  const ends = clientEndsOf(servers, envWith(tls), clusterId);
   for (const end of ends) configuredTimeouts.set(end, timeoutMs);
   return ends;
+}
+
+function envWith(tls: TlsOptions | undefined): ClientEndEnv {
+  const { clock, net } = realClientEnv();
+  return { clock, net: tls === undefined ? net : withCredentials(net, credentialsOf(tls)) };
 }
 
 const hello = makeHello({
@@ -48,8 +56,9 @@ const hello = makeHello({
 export async function tryConnect(
   address: Address | string,
   timeoutMs = connectTimeoutMs,
+  tls?: TlsOptions,
 ): Promise<ConnectResult> {
-  return dialOnce(realClientEnv(), checkAddress(address), hello, checkTimeout(timeoutMs));
+  return dialOnce(envWith(tls), checkAddress(address), hello, checkTimeout(timeoutMs));
 }
 
 /**

@@ -36,8 +36,21 @@ export interface KVClientOptions extends LoginOptions {
    * client has reached a server, so that a running program outlasts a restart of all servers. Default: false.
    */
   readonly failFast?: boolean;
+  /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
+  readonly tls?: TlsOptions | undefined;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */
   readonly env?: ClientEnv;
+}
+
+/** `ca`, `cert` and `key` are each the path of a PEM file, or its content. Files are read again for each new connection. */
+export interface TlsOptions {
+  /** The CAs that may sign the certificates of the servers. Default: the public CAs that the runtime trusts. */
+  readonly ca?: string | Uint8Array | undefined;
+  /** The certificate that the client shows. It needs `key`. */
+  readonly cert?: string | Uint8Array | undefined;
+  readonly key?: string | Uint8Array | undefined;
+  /** Accepts every server. Anybody on the network path can then read and change everything. */
+  readonly insecureSkipVerify?: boolean | undefined;
 }
 
 export interface ClientEnv {

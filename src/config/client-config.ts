@@ -3,30 +3,32 @@ import { assert } from "../lib/assert.ts";
 import { type ClientConfig, defaultTimeoutMs, type ListedServer, timeoutRangeMs } from "./config.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { readClusterId, readDuration } from "./scalars.ts";
+import { readClientTls } from "./security-settings.ts";
 import { parseServerConfig, serverKeys } from "./server-config.ts";
 import { readServers } from "./server-list.ts";
 import { Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
- * Parses a client's configuration file: `servers`, `timeout` (5s by default) and `clusterId`. Also accepts a server's
+ * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Also accepts a server's
  * configuration file, even one without `me`, and takes only `servers` from it. Throws one KvraftError (CONFIG) that lists
  * all problems.
  */
 export function parseClientConfig(text: string, fileName: string): ClientConfig {
   const problems = new Problems(fileName);
   const file = parseMapping(text, problems, "a mapping with the key servers");
-  if (serverKeys.some((key) => key !== "servers" && file.has(key))) {
+  if (serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key))) {
     const given = new GivenSettings({}, new Map(file.has("me") ? [] : [["me", "0"]]));
     const { servers } = parseServerConfig(text, fileName, given).config;
     return { servers: servers.map(addressOf), clusterId: undefined, timeoutMs: defaultTimeoutMs };
   }
-  file.allowOnly(["servers", "timeout", "clusterId"]);
+  file.allowOnly(["servers", "timeout", "clusterId", "tls"]);
   const { servers } = readServers(file);
   const timeoutMs = readDuration(file, "timeout", timeoutRangeMs, defaultTimeoutMs);
   const clusterId = readClusterId(file, "clusterId");
+  const tls = readClientTls(file);
   problems.throwIfAny();
   assert(servers !== undefined && timeoutMs !== undefined, "a configuration without problems lacks nothing");
-  return { servers: servers.map(addressOf), clusterId, timeoutMs };
+  return { servers: servers.map(addressOf), clusterId, timeoutMs, ...(tls && { tls }) };
 }
 
 /** Returns only the host and the port of a server, because a client needs nothing else. */

@@ -14,8 +14,36 @@ export function peerAddressOf({ host, port, peerPort = port }: ListedServer): Ad
   return { host, port: peerPort };
 }
 
+/** The paths of the PEM files of a listener. */
+export interface TlsConfig {
+  readonly cert: string;
+  readonly key: string;
+  /** The CAs that may sign the certificate of the other side: the setting `tls.clientCa` or `peerTls.ca`. */
+  readonly ca?: string | undefined;
+  /** The revocation lists, one of each CA. */
+  readonly crl?: string | undefined;
+  readonly clientAuth: "none" | "optional" | "required";
+}
+
+export interface SecurityConfig {
+  /** TLS for clients. */
+  readonly tls?: TlsConfig;
+  /** Mutual TLS between the members. */
+  readonly peerTls?: TlsConfig;
+  /** The paths of the keys with which members prove their membership. A server uses the first, and accepts each. */
+  readonly clusterKey?: readonly string[];
+}
+
+/** The paths of the PEM files of a client. */
+export interface ClientTlsConfig {
+  readonly ca?: string | undefined;
+  readonly cert?: string | undefined;
+  readonly key?: string | undefined;
+  readonly insecureSkipVerify?: boolean | undefined;
+}
+
 /** The configuration of a server. */
-export interface ServerConfig {
+export interface ServerConfig extends SecurityConfig {
   /** The position of this server in `servers`, from 0. */
   readonly me: number;
   /**
@@ -144,6 +172,7 @@ export interface ClientConfig {
    */
   readonly clusterId: string | undefined;
   readonly timeoutMs: number;
+  readonly tls?: ClientTlsConfig;
 }
 
 export const defaultTimings: Timings = {

@@ -23,6 +23,10 @@ const clientVariables: readonly string[] = [
   "KVRAFT_USER",
   "KVRAFT_PASSWORD",
   "KVRAFT_PASSWORD_FILE",
+  "KVRAFT_CACERT",
+  "KVRAFT_CERT",
+  "KVRAFT_KEY_FILE",
+  "KVRAFT_INSECURE_SKIP_VERIFY",
 ];
 /**
  * Environment variables that `kvraft lock`, `elect` and `watch` set for their child process. The child may be kvraft itself,
@@ -103,7 +107,8 @@ export function misspeltClientVariables(
   environment: Readonly<Record<string, string | undefined>>,
 ): { readonly name: string; readonly near: string }[] {
   return Object.keys(environment).flatMap((name) => {
-    if (!name.startsWith(prefix) || clientVariables.includes(name)) return [];
+    if (!name.startsWith(prefix) || clientVariables.includes(name) || passedVariables.includes(name))
+      return [];
     const near = nearest(name, clientVariables);
     return near === undefined ? [] : { name, near };
   });

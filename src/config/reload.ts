@@ -1,4 +1,4 @@
-import type { History, Limits, ServerConfig } from "./config.ts";
+import type { History, Limits, SecurityConfig, ServerConfig } from "./config.ts";
 import { formatDuration, formatSize } from "./units.ts";
 
 /**
@@ -58,8 +58,16 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
     if (JSON.stringify(running[key]) !== JSON.stringify(file[key])) restart.push(key);
   if (running.logFormat !== file.logFormat) restart.push("logFormat");
   if (running.slowRequestMs !== file.slowRequestMs) restart.push("slowRequest");
+  const security: SecurityConfig = {};
+  for (const key of ["tls", "peerTls", "clusterKey"] as const) {
+    if (JSON.stringify(running[key]) === JSON.stringify(file[key])) continue;
+    // Other files take effect at once. Turning a setting on or off needs a restart.
+    const isSwitched = running[key] === undefined || file[key] === undefined;
+    (isSwitched ? restart : changed).push(key);
+    if (!isSwitched) Object.assign(security, { [key]: file[key] });
+  }
   const { logLevel, history } = file;
-  return { config: { ...running, logLevel, history, limits }, changed, restart };
+  return { config: { ...running, ...security, logLevel, history, limits }, changed, restart };
 }
 
 function historyText({ revisions, ageMs, bytes }: History): string {

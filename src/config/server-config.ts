@@ -21,6 +21,7 @@ import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { type Range, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
+import { readSecurity } from "./security-settings.ts";
 import { readServers } from "./server-list.ts";
 import { formatDuration, formatSize } from "./units.ts";
 import { type Mapping, Problems, parseMapping } from "./yaml-mapping.ts";
@@ -53,6 +54,7 @@ export function parseServerConfig(
   const logLevel = readWord<LogLevel>(file, "logLevel", ["error", "warn", "info", "debug"], defaultLogLevel);
   const logging = readLogging(file);
   const levelMax = readWhole(file, "levelMax", { min: 1, max: highestLevel }, highestLevel);
+  const security = readSecurity(file, servers);
   const ignored = unknownVariables(given, problems);
   problems.throwIfAny();
   const config = complete<ServerConfig>({ me, servers, dataDir, timings, limits, history, logLevel });
@@ -65,7 +67,7 @@ export function parseServerConfig(
   };
   const held = levelMax !== undefined && levelMax < highestLevel && { levelMax };
   return {
-    config: { ...config, ...listens, ...logging, ...held },
+    config: { ...config, ...listens, ...security, ...logging, ...held },
     warnings: [...ignored, ...warningsOf(config, file)],
   };
 }
@@ -77,6 +79,9 @@ export const serverKeys = [
   "listen",
   "peerListen",
   "http",
+  "tls",
+  "peerTls",
+  "clusterKey",
   "dataDir",
   "auditLog",
   "timings",

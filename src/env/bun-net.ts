@@ -3,7 +3,7 @@ import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { assert } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
-import { BunSocket, events } from "./bun-socket.ts";
+import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { codeOf } from "./error-code.ts";
 import { HostNames } from "./host-names.ts";
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "./net.ts";
@@ -30,7 +30,7 @@ export class BunNet implements Net {
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
     try {
-      const listener = Bun.listen<BunSocket>({
+      const listener = Bun.listen<SocketEvents>({
         hostname: host,
         port,
         allowHalfOpen: true,
@@ -63,7 +63,7 @@ function adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler
 /** Returns the native Bun socket that a node:net socket wraps. It is in the undocumented field `_handle`. */
 function rawSocketOf(
   attempt: NodeSocket,
-): RawSocket<BunSocket> & { reload(to: { socket: RawHandler<BunSocket> }): void } {
+): RawSocket<SocketEvents> & { reload(to: { socket: RawHandler<SocketEvents> }): void } {
   const handle: unknown = (attempt as { _handle?: unknown })._handle;
   assert(
     typeof handle === "object" && handle !== null && "reload" in handle,

@@ -1,21 +1,36 @@
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, concatBytes, emptyBytes } from "../lib/bytes.ts";
 import { whyClosed } from "./error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
+import { ParsedCertificate } from "./parsed-certificate.ts";
+import { beginsTls, type Certificate, type HandshakeFailure, type TlsContext, tlsStartBytes } from "./tls.ts";
+import { certificateProblemOf, handshakeFailureOf, protocolProblemOf } from "./tls-problems.ts";
+
+export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
+
+/** After an upgrade to TLS, the plain socket goes on reporting the encrypted bytes and the close. They are ignored. */
+const ignored: SocketEvents = { onData() {}, onDrain() {}, onEnd() {}, onHandshake() {}, onClose() {} };
 
 /** The callbacks for Bun's native sockets. Each passes its event to the BunSocket of the connection. */
-export const events: RawHandler<BunSocket> = {
+export const events: RawHandler<SocketEvents> = {
   binaryType: "uint8array",
   data: (raw, bytes) => raw.data?.onData(bytes),
   drain: (raw) => raw.data?.onDrain(),
   end: (raw) => raw.data?.onEnd(),
+  handshake: (raw, isComplete, error) => raw.data?.onHandshake(isComplete, error),
   close: (raw, error) => raw.data?.onClose(error),
 };
 
 /** One TCP connection, which follows the rules of `Socket` in net.ts. */
 export class BunSocket implements Socket {
   readonly remote: string;
-  readonly #raw: RawSocket<BunSocket>;
+  isEncrypted = false;
+  certificate: Certificate | undefined = undefined;
+  #raw: RawSocket<SocketEvents>;
+  /** While set, this function gets the received bytes, and the handler gets none. */
+  #intercept: ((bytes: Bytes) => void) | undefined = undefined;
+  /** Set while a TLS handshake is under way. */
+  #handshakeEnded: ((isComplete: boolean, error: unknown) => void) | undefined = undefined;
   #handler: SocketHandler | undefined;
   /** Whether `terminate` was called. After that the handler gets only `closed`. */
   #isTerminated = false;
@@ -26,8 +41,11 @@ export class BunSocket implements Socket {
   #isInside = false;
   /** Whether a write has failed because the connection is broken. */
   #isLost = false;
+  #isShutDown = false;
+  /** True after a partial `write`. With TLS, Bun also reports `drain` at other times, which is no sign of life. */
+  #owesDrain = false;
 
-  constructor(raw: RawSocket<BunSocket>) {
+  constructor(raw: RawSocket<SocketEvents>) {
     this.#raw = raw;
     raw.data = this;
     raw.setKeepAlive(true, keepAliveMs);
@@ -52,11 +70,13 @@ export class BunSocket implements Socket {
       this.#isLost = true;
       this.#raw.resume();
     }
+    if (count < to - from) this.#owesDrain = true;
     return count;
   }
 
   shutdown(): void {
     if (this.#isTerminated) return;
+    this.#isShutDown = true;
     this.#isInside = true;
     this.#raw.shutdown();
     this.#isInside = false;
@@ -78,12 +98,96 @@ export class BunSocket implements Socket {
     if (!this.#isTerminated) this.#raw.resume();
   }
 
+  startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
+    const rejectUnauthorized = !context.insecureSkipVerify;
+    this.#handshakeEnded = (isComplete, error) => {
+      // For a certificate of another host, Bun reports a complete handshake as failed, also if it is not to verify.
+      const isAccepted = rejectUnauthorized
+        ? isComplete && this.#raw.authorized
+        : isComplete || Boolean(this.#raw.getPeerX509Certificate());
+      if (!isAccepted) return done(handshakeFailureOf(error, host));
+      this.#secured(context);
+      done();
+    };
+    this.#upgrade(context, { serverName: host, rejectUnauthorized }, {});
+  }
+
+  acceptTls(context: TlsContext, rejected: (text: string) => void): void {
+    let first = emptyBytes;
+    this.#intercept = (bytes) => {
+      first = concatBytes([first, bytes]);
+      if (first.length < tlsStartBytes) return;
+      this.#intercept = undefined;
+      if (!beginsTls(first)) return this.onData(first);
+      this.#handshakeEnded = (isComplete, error) => {
+        const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);
+        if (problem === undefined) this.#secured(context);
+        else rejected(problem);
+      };
+      // With `rejectUnauthorized`, Bun would close the connection, and the other side would never learn why.
+      const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
+      this.#upgrade(context, rules, { isServer: true, initialData: first });
+    };
+  }
+
+  /** Replaces the native socket by one with TLS. Bun's types lack the options of `side`, which its own node:tls uses. */
+  #upgrade(context: TlsContext, rules: Bun.TLSOptions, side: { isServer?: true; initialData?: Bytes }): void {
+    const tls = { ...rules, secureContext: context.secureContext.context };
+    const ended = this.#handshakeEnded;
+    this.#intercept = () => {};
+    // Bun may report a failed handshake before `upgradeTLS` returns. The caller must not hear of it that early.
+    const fail = (error: unknown) => void setImmediate(() => ended?.(false, error));
+    this.#handshakeEnded = (_, error) => fail(error);
+    this.#isInside = true;
+    try {
+      this.#raw.data = ignored;
+      this.#raw = this.#raw.upgradeTLS<SocketEvents>({
+        data: this,
+        tls,
+        socket: events,
+        ...side,
+      })[1];
+      this.#handshakeEnded &&= ended;
+    } catch (error) {
+      this.#raw.data = this;
+      this.onHandshake(false, error);
+    }
+    this.#isInside = false;
+  }
+
+  #problemOfDialler({ clientAuth }: TlsContext, error: unknown): string | undefined {
+    if (clientAuth === "none") return undefined;
+    if (this.#raw.getPeerX509Certificate())
+      return this.#raw.authorized
+        ? undefined
+        : `the certificate of the dialling side ${certificateProblemOf(error)}`;
+    if (clientAuth === "optional") return undefined;
+    return "this port requires a certificate, and none was shown; give the client --cert and --key";
+  }
+
+  #secured(context: TlsContext): void {
+    const x509 = this.#raw.authorized ? this.#raw.getPeerX509Certificate() : undefined;
+    this.certificate = x509 ? new ParsedCertificate(x509, context) : undefined;
+    this.isEncrypted = true;
+    this.#intercept = undefined;
+  }
+
+  onHandshake(isComplete: boolean, error: unknown): void {
+    const ended = this.#handshakeEnded;
+    this.#handshakeEnded = undefined;
+    if (!this.#isTerminated && !this.#isShutDown) ended?.(isComplete, error);
+  }
+
   onData(bytes: Bytes): void {
-    if (!this.#isTerminated) this.#handler?.data(bytes);
+    if (this.#isTerminated) return;
+    if (this.#intercept === undefined) this.#handler?.data(bytes);
+    else this.#intercept(bytes);
   }
 
   onDrain(): void {
-    if (!this.#isTerminated) this.#handler?.drain();
+    if (this.#isTerminated || !this.#owesDrain) return;
+    this.#owesDrain = false;
+    this.#handler?.drain();
   }
 
   onEnd(): void {

@@ -1,4 +1,5 @@
 import type { Bytes } from "../lib/bytes.ts";
+import type { Certificate, HandshakeFailure, TlsContext } from "./tls.ts";
 
 /** The idle time (ms) before TCP keepalive probes start. They detect a machine that died without closing its connections. */
 export const keepAliveMs = 15_000;
@@ -34,6 +35,21 @@ export interface Socket {
   resume?(): void;
   /** Closes the connection at once. Written bytes may be lost. */
   terminate(): void;
+  /**
+   * Begins TLS on a dialled socket, and checks that the certificate of the other side is for `host`. Write nothing before
+   * `done` is called. After a failure, call `terminate`. Absent on a network without TLS.
+   */
+  startTls?(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void;
+  /**
+   * Lets the other side of an accepted socket begin TLS. If its first bytes are no TLS, the handler gets them as they are,
+   * so check `isEncrypted`. If the handshake fails, or the certificate is wrong or missing, `rejected` is called and the
+   * handler never gets data: write a last message, and close. The caller sets the deadline.
+   */
+  acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
+  /** Whether a TLS handshake has succeeded. */
+  readonly isEncrypted?: boolean;
+  /** The certificate of the other side, only if it was verified. */
+  readonly certificate?: Certificate | undefined;
 }
 
 export interface Acceptor {

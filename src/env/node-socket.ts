@@ -1,8 +1,11 @@
-import type { Socket as RawSocket } from "node:net";
+import { isIP, type Socket as RawSocket } from "node:net";
 import { formatAddress } from "../lib/address.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { whyClosed } from "./error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
+import type { HandshakeFailure, TlsContext } from "./tls.ts";
+import { nodeTls } from "./tls-modules.ts";
+import { handshakeFailureOf } from "./tls-problems.ts";
 
 /**
  * The maximum bytes in a socket's Node.js write buffer; `write` accepts no more. Node.js itself buffers without limit, so
@@ -13,12 +16,15 @@ const waitingBytesMax = 256 * 1024;
 /** One TCP connection on Node.js, which follows the rules of `Socket` in net.ts. */
 export class NodeSocket implements Socket {
   readonly remote: string;
-  readonly #raw: RawSocket;
+  readonly #tcp: RawSocket;
+  /** `#tcp`, or the TLS socket on top of it. */
+  #raw: RawSocket;
   #handler: SocketHandler | undefined;
   /** True after a partial `write`, until the handler's `drain` callback is called. */
   #owesDrain = false;
 
   constructor(raw: RawSocket) {
+    this.#tcp = raw;
     this.#raw = raw;
     raw.setNoDelay(true);
     raw.setKeepAlive(true, keepAliveMs);
@@ -27,8 +33,8 @@ export class NodeSocket implements Socket {
   }
 
   opened(accept: (socket: Socket) => SocketHandler): void {
-    const raw = this.#raw;
     const handler = accept(this);
+    const raw = this.#raw; // `accept` may have started TLS.
     this.#handler = handler;
     let failure: Error | undefined;
     raw.on("data", (chunk: Buffer) => {
@@ -42,6 +48,25 @@ export class NodeSocket implements Socket {
       failure ??= error;
     });
     raw.on("close", () => handler.closed(whyClosed(failure)));
+  }
+
+  /** Call this only from the `accept` of `opened`. */
+  startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
+    const { secureContext, insecureSkipVerify } = context;
+    const names = { host, ...(isIP(host) === 0 && { servername: host }) };
+    const raw = nodeTls().connect({
+      socket: this.#tcp,
+      ...names,
+      secureContext,
+      rejectUnauthorized: !insecureSkipVerify,
+    });
+    const failed = (error: Error) => done(handshakeFailureOf(error, host));
+    raw.once("error", failed);
+    raw.once("secureConnect", () => {
+      raw.off("error", failed);
+      done();
+    });
+    this.#raw = raw;
   }
 
   write(bytes: Bytes, from = 0, to = bytes.length): number {
@@ -58,8 +83,8 @@ export class NodeSocket implements Socket {
   }
 
   terminate(): void {
-    // Prefer a TCP reset, which discards unsent bytes. After `shutdown`, Node.js cannot reset, so just destroy the socket.
-    if (this.#raw.writable) this.#raw.resetAndDestroy();
+    // Prefer a TCP reset, which discards unsent bytes. Node.js cannot reset after `shutdown`, or with TLS.
+    if (this.#raw === this.#tcp && this.#raw.writable) this.#raw.resetAndDestroy();
     else this.#raw.destroy();
   }
 

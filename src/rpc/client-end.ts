@@ -1,5 +1,4 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Dialer } from "../env/net.ts";
 import { newPromise } from "../env/new-promise.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
@@ -10,6 +9,7 @@ import type { Closing, LinkOptions } from "./byte-link.ts";
 import type { CallGate } from "./call-gate.ts";
 import type { Connection, ConnectionOwner } from "./connection.ts";
 import { type DialOutcome, dial } from "./dial.ts";
+import { type DialCredentials, type SecuredDialer, withCredentials } from "./dial-credentials.ts";
 import type { ExpectedCluster } from "./expected-cluster.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import { type Hello, type HelloReply, noId } from "./hello.ts";
@@ -36,7 +36,7 @@ import {
 } from "./wire-limits.ts";
 
 export interface ClientEndEnv {
-  readonly net: Dialer;
+  readonly net: SecuredDialer;
   readonly clock: Clock;
 }
 
@@ -84,7 +84,7 @@ export class ClientEnd {
   gate: CallGate | undefined = undefined;
   #cluster: ExpectedCluster | undefined = undefined;
   readonly #name: string;
-  readonly #env: ClientEndEnv;
+  #env: ClientEndEnv;
   readonly #hello: Hello;
   readonly #options: ClientEndOptions;
   readonly #linkOptions: LinkOptions;
@@ -153,6 +153,18 @@ export class ClientEnd {
   /** Whether the last dial found that nothing listens on the port, and no dial has ever succeeded. */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
+  }
+
+  get credentials(): DialCredentials | undefined {
+    return this.#env.net.credentials;
+  }
+
+  /** Uses these credentials from now on. Drops a connection that was made with others, or without any. */
+  useCredentials(credentials: DialCredentials): void {
+    if (credentials === this.credentials) return;
+    this.#env = { clock: this.#env.clock, net: withCredentials(this.#env.net, credentials) };
+    this.#stopDialling();
+    this.#retire("it has other credentials");
   }
 
   get isConnected(): boolean {

@@ -1,5 +1,6 @@
 import type { Clock } from "../env/clock.ts";
 import type { Socket } from "../env/net.ts";
+import { beginsTls } from "../env/tls.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";
@@ -7,6 +8,7 @@ import type { Histogram } from "../lib/histogram.ts";
 import { ByteLink, type Closing, endedByPeer, type LinkOptions, type LinkOwner } from "./byte-link.ts";
 import { beginFrame, endFrame, type Frame, type FrameKind, FrameParser, frameKind } from "./frame.ts";
 import type { Hello } from "./hello.ts";
+import type { ClusterKey } from "./key-proof.ts";
 import { methodName } from "./method.ts";
 import {
   frameBodyBytesMax,
@@ -28,6 +30,8 @@ export interface ConnectionOwner<Context> {
   hasRoomAgain?(connection: Connection<Context>): void;
   /** Called when the peer answers a ping after `markSilent` had marked the connection as unresponsive. */
   answersAgain?(connection: Connection<Context>): void;
+  /** Called when the first bytes of the peer are a TLS handshake instead of a frame. */
+  beganTls?(connection: Connection<Context>): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
   closed(connection: Connection<Context>, closing: Closing): void;
 }
@@ -46,6 +50,10 @@ export class Connection<Context = unknown> implements LinkOwner {
   hello: Hello | undefined = undefined;
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
+  /** What TLS has found out about the peer. */
+  readonly socket: Pick<Socket, "isEncrypted" | "certificate">;
+  /** The cluster key that the peer has proven to know. */
+  key: ClusterKey | undefined = undefined;
 
   /** While this is set, the connection adds the time from a ping to its pong there. */
   roundTrips: Histogram | undefined = undefined;
@@ -71,6 +79,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   constructor(clock: Clock, socket: Socket, owner: ConnectionOwner<Context>, options: LinkOptions) {
     this.#clock = clock;
     this.owner = owner;
+    this.socket = socket;
     this.link = new ByteLink(clock, socket, this, options);
   }
 
@@ -128,6 +137,14 @@ export class Connection<Context = unknown> implements LinkOwner {
     assert(length <= frameBodyBytesMax, "the body of a frame is at most frameBodyBytesMax bytes long");
     endFrame(writer, messageStart);
     this.link.end(this.#isReply);
+  }
+
+  /** Queues a frame with a finished body, unless the connection is closing. */
+  queue(kind: FrameKind, method: number, body: Bytes): void {
+    const output = this.begin(kind, method, 0);
+    if (output === undefined) return;
+    output.raw(body);
+    this.end();
   }
 
   /** Discards the incomplete frame started by `begin`. */
@@ -248,6 +265,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   read(bytes: Bytes): Bytes {
+    if (this.#frameCount === 0 && this.#parser.partialBytes === 0 && beginsTls(bytes))
+      this.owner.beganTls?.(this);
+    if (!this.isOpen) return emptyBytes;
     this.#parser.feed(bytes);
     try {
       if (!this.#readFrames()) return emptyBytes;

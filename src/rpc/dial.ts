@@ -1,12 +1,16 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { ConnectFailure, Dialer, Socket, SocketHandler } from "../env/net.ts";
+import type { ConnectFailure, Socket, SocketHandler } from "../env/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
-import { DecodeError } from "../lib/codec.ts";
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
+import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
+import type { SecuredDialer } from "./dial-credentials.ts";
 import { type Frame, frameKind } from "./frame.ts";
 import { decodeHelloReply, encodeHello, type Hello, type HelloReply, noId } from "./hello.ts";
+import { acceptMessage, type ClusterKey, dialMessage, type Exchange, nonceBytes } from "./key-proof.ts";
+import { method } from "./method.ts";
 import { attemptEveryMs, attemptsMax } from "./wire-limits.ts";
 
 /**
@@ -15,8 +19,9 @@ import { attemptEveryMs, attemptsMax } from "./wire-limits.ts";
  * - `hang-up`     the peer closed or reset the connection before it answered the hello
  * - `silence`     no answer arrived in time, or no route leads to the machine: the network may be cut
  * - `answer`      the peer answered the hello, but with a refusal or an unusable reply
+ * - `credentials` one side does not accept the TLS, the certificate or the cluster key of the other
  */
-export type DialFailureKind = "no-listener" | "hang-up" | "silence" | "answer";
+export type DialFailureKind = "no-listener" | "hang-up" | "silence" | "answer" | "credentials";
 
 /**
  * The result of a dial. `reply` is the peer's answer to the hello (the first message), also when the peer refuses the
@@ -38,7 +43,7 @@ export type DialOutcome<Context> =
  * the dial succeeds, `owner` gets the events of the connection from then on.
  */
 export function dial<Context>(
-  env: { readonly net: Dialer; readonly clock: Clock },
+  env: { readonly net: SecuredDialer; readonly clock: Clock },
   address: Address,
   hello: Hello,
   timeoutMs: number,
@@ -62,7 +67,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #owner: ConnectionOwner<Context>;
   readonly #options: LinkOptions;
   readonly #done: (outcome: DialOutcome<Context>) => void;
-  readonly #net: Dialer;
+  readonly #net: SecuredDialer;
   readonly #address: Address;
   readonly #timer: Timer;
   /**
@@ -73,9 +78,12 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #nextAttempt: Timer | undefined;
   #connection: Connection<Context> | undefined = undefined;
   #isDone = false;
+  #helloBytes = emptyBytes;
+  /** Set when the challenge has arrived. `proof` is that of the listener. */
+  #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 
   constructor(
-    env: { readonly net: Dialer; readonly clock: Clock },
+    env: { readonly net: SecuredDialer; readonly clock: Clock },
     address: Address,
     hello: Hello,
     timeoutMs: number,
@@ -102,13 +110,17 @@ class Dial<Context> implements ConnectionOwner<Context> {
   }
 
   frame(connection: Connection<Context>, frame: Frame): void {
-    if (this.#isDone) return;
+    if (this.#isDone || this.#takeKeyMessage(connection, frame)) return;
     if (frame.kind !== frameKind.helloReply) throw new DecodeError("the first frame is no answer to a hello");
     const reply = decodeHelloReply(frame.reader());
     const refusal = refusalOf(this.#hello, reply);
+    const doubt = this.#doubtAbout(connection, reply, frame.body());
+    if (doubt !== undefined && refusal === undefined)
+      return this.#distrust(`Cannot use ${this.#name}: ${doubt}`);
     if (refusal !== undefined) {
       this.#drop(refusal);
       const text = `${this.#name} refused the connection: ${refusal}`;
+      if (doubt !== undefined || reply.code === "credentials") return this.#distrust(text);
       this.#finish({ ok: false, reason: "refused", kind: "answer", text, reply });
       return;
     }
@@ -141,12 +153,62 @@ class Dial<Context> implements ConnectionOwner<Context> {
     this.#attempts.push(attempt);
     const connection = new Connection<Context>(this.#clock, socket, this, this.#options);
     this.#connection = connection;
-    const output = connection.begin(frameKind.hello, 0, 0);
-    assert(output !== undefined, "the hello is the first frame of its connection");
-    encodeHello(output, this.#hello);
-    connection.end();
-    connection.flush();
+    const context = this.#net.credentials?.tls?.();
+    if (context === undefined) this.#sayHello(connection);
+    else {
+      assert(socket.startTls !== undefined, "TLS is used only on a network that has it");
+      socket.startTls(context, this.#address.host, (failure) => {
+        if (failure === undefined) return this.#sayHello(connection);
+        this.#drop(failure.text);
+        if (failure.isRefusal) this.#distrust(`Cannot use ${this.#name}: ${failure.text}`);
+        else this.#unreachable("hang-up", failure.text);
+      });
+    }
     return connection.link;
+  }
+
+  #sayHello(connection: Connection<Context>): void {
+    const nonce = this.#net.credentials?.keys?.newNonce();
+    const body = new ByteWriter(128);
+    encodeHello(body, { ...this.#hello, ...(nonce && { nonce }) });
+    this.#helloBytes = body.view();
+    connection.queue(frameKind.hello, 0, this.#helloBytes);
+    connection.flush();
+  }
+
+  /** Answers the challenge of the listener, or keeps its proof. Returns false for a frame that is neither. */
+  #takeKeyMessage(connection: Connection<Context>, frame: Frame): boolean {
+    const key = this.#net.credentials?.keys?.all[0];
+    if (key === undefined || frame.kind !== frameKind.helloReply) return false;
+    const body = Uint8Array.from(frame.body());
+    if (this.#exchange !== undefined) {
+      if (frame.method !== method.proof || this.#exchange.proof !== undefined) return false;
+      this.#exchange.proof = body;
+      return true;
+    }
+    if (frame.method !== method.challenge || body.length !== nonceBytes) return false;
+    this.#exchange = { hello: this.#helloBytes, challenge: body, key };
+    connection.queue(frameKind.hello, method.proof, key.sign(dialMessage(this.#exchange)));
+    connection.flush();
+    return true;
+  }
+
+  /** Returns why the answer to the hello may come from a stranger, or undefined. */
+  #doubtAbout(connection: Connection<Context>, reply: HelloReply, body: Bytes): string | undefined {
+    const { keys, check } = this.#net.credentials ?? {};
+    if (keys !== undefined) {
+      const exchange = this.#exchange;
+      if (!exchange?.key.hasSigned(acceptMessage(exchange, body), exchange.proof ?? emptyBytes))
+        return "it has not proven that it knows the cluster key";
+      connection.key = exchange.key;
+    }
+    return check?.(connection, reply);
+  }
+
+  /** Ends the dial without a `reply`: a stranger's answer must not make this node believe that it was removed. */
+  #distrust(text: string): void {
+    this.#drop(text);
+    this.#finish({ ok: false, reason: "refused", kind: "credentials", text });
   }
 
   #timedOut(timeoutMs: number): void {

@@ -8,7 +8,7 @@
  *     kind      = request 1 | reply 2 | message 3 | hello 4 | helloReply 5 | goodbye 6 | ping 7 | pong 8
  *                 goodbye is the last frame: its sender wants no more replies. A ping asks for a pong. A pong is also
  *                 sent without a ping, while a large frame arrives. These three kinds have no body
- *     method    = the method of a request, reply or message (see method.ts); 0 in other frames
+ *     method    = the method of a request, reply or message (method.ts), or a step of key-proof.ts; otherwise 0
  *     group     = the Raft group, always 0 in this version
  *     requestId = request: a number that no other open request of the connection has. reply: the number of its request.
  *                 ping: its number. pong: the number of its ping, or 0 without a ping. 0 in other frames

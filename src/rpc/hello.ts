@@ -5,7 +5,7 @@
  *     hello      = "KVRF" versionMin:u8 versionMax:u8 role:u8 purpose:u8 clusterId:id nodeId:id field*
  *     helloReply = "KVRF" code:u8 version:u8 clusterId:id nodeId:id timeMs:u53 keyBytesMax:u32 valueBytesMax:u32 field*
  *     role       = peer 1 | client 2
- *     purpose    = control 1 | bulk 2 | client 3 | form 4
+ *     purpose    = control 1 | bulk 2 | client 3 | form 4 | join 5 | locate 6
  *     code       = accepted 0, or the reason of a refusal: see `helloCodes`
  *     field      = tag:u8 bytes
  *     tags       = 1 text of the refusal | 2 leader, host:port | 3 boot id, 16 hexadecimal digits
@@ -13,6 +13,7 @@
  *                | 6 the sender's boot: number varint, id 8 bytes; then its term varint and its last log index varint
  *                | 7 the sender's address for clients, host:port; absent when it is the same as 5
  *                | 8 the highest level that the sender supports, u16; absent for level 1
+ *                | 9 a nonce, if the sender has a cluster key (key-proof.ts) | 10 the id of the node that the sender wants
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -48,9 +49,10 @@ export type HelloRole = "peer" | "client";
 /**
  * The kind of a connection. Between peers, `bulk` carries large messages and `control` urgent ones, which must not wait
  * behind them. `form` is used to form a cluster, or to ask which node is at an address; it is accepted whatever the
- * cluster id.
+ * cluster id. Servers that authenticate their peers have two more: `join` carries only the request to join, and `locate`
+ * asks any port for the address of the port for peers. A `locate` is always refused, with that address in `leader`.
  */
-export type HelloPurpose = "control" | "bulk" | "client" | "form";
+export type HelloPurpose = "control" | "bulk" | "client" | "form" | "join" | "locate";
 
 /** A boot: one start of a node's process. The node's data folder contains a list of all its boots. */
 export interface Boot {
@@ -96,6 +98,10 @@ export interface Hello {
    * formed.
    */
   readonly start?: ProcessStart;
+  /** Random bytes that ask for a proof of the cluster key. */
+  readonly nonce?: Bytes;
+  /** The id of the node that the sender wants to reach. It keeps a stranger from passing a proof on to another member. */
+  readonly to?: string;
 }
 
 /**
@@ -112,6 +118,7 @@ export interface Hello {
  * - `condemned` the same reason as `boot`, but from a leader that has committed an entry in its term. The sender then marks
  *               its data folder, so that no server ever starts on it again
  * - `level`     the sender does not support the level of the cluster, because its build is too old
+ * - `credentials` the sender lacks the TLS, the certificate or the cluster key that this port demands
  * - `unknown`   a code from a newer version of kvraft
  */
 export type RefusalCode =
@@ -125,6 +132,7 @@ export type RefusalCode =
   | "boot"
   | "condemned"
   | "level"
+  | "credentials"
   | "unknown";
 export type HelloCode = "accepted" | RefusalCode;
 
@@ -180,6 +188,10 @@ export function encodeHello(output: ByteWriter, hello: Hello): void {
   writeField(output, clientAddressTag, hello.clientAddress ?? "");
   writeStart(output, hello.start);
   writeLevel(output, hello.level);
+  if (hello.nonce === undefined) return;
+  output.u8(nonceTag);
+  output.bytes(hello.nonce);
+  writeField(output, toTag, hello.to ?? "");
 }
 
 /** Decodes a hello, the first message on a connection. Throws DecodeError when it is not valid. */
@@ -194,13 +206,14 @@ export function decodeHello(input: ByteReader): Hello {
   if (role === undefined || role === "") throw new DecodeError("the hello has an unknown role");
   if (purpose === undefined || purpose === "") throw new DecodeError("the hello has an unknown purpose");
   const hello = { versionMin, versionMax, role, purpose, clusterId: input.id(), nodeId: input.id() };
-  const { address, clientAddress, start, level } = readFields(input);
+  const { address, clientAddress, start, level, nonce, to } = readFields(input);
   return {
     ...hello,
     ...(address !== "" && { address }),
     ...(clientAddress !== "" && { clientAddress }),
     ...(start && { start }),
     ...(level !== undefined && { level }),
+    ...(nonce && { nonce, ...(to !== "" && { to }) }),
   };
 }
 
@@ -250,7 +263,7 @@ export const timeMsMax = 8_640_000_000_000_000;
 const magic = 0x4652_564b;
 /** On the wire, the handshake's `role`, `purpose` and `code` are encoded as indexes into these lists. */
 const roles = ["", "peer", "client"] as const;
-const purposes = ["", "control", "bulk", "client", "form"] as const;
+const purposes = ["", "control", "bulk", "client", "form", "join", "locate"] as const;
 const helloCodes = [
   "accepted",
   "version",
@@ -263,6 +276,7 @@ const helloCodes = [
   "boot",
   "condemned",
   "level",
+  "credentials",
 ] as readonly HelloCode[];
 const textTag = 1;
 const leaderTag = 2;
@@ -272,6 +286,8 @@ const addressTag = 5;
 const startTag = 6;
 const clientAddressTag = 7;
 const levelTag = 8;
+const nonceTag = 9;
+const toTag = 10;
 
 function readMagic(input: ByteReader): void {
   if (input.u32() !== magic) throw new DecodeError("the hello does not start with KVRF");
@@ -320,26 +336,31 @@ interface Fields extends Pick<HelloReply, "text" | "leader" | "bootId" | "server
   readonly clientAddress: string;
   readonly start: ProcessStart | undefined;
   readonly level: number | undefined;
+  readonly nonce: Bytes | undefined;
+  readonly to: string;
 }
 
 function readFields(input: ByteReader): Fields {
-  const fields = { text: "", leader: "", bootId: "", servers: "", address: "", clientAddress: "" };
+  const fields = { text: "", leader: "", bootId: "", servers: "", address: "", clientAddress: "", to: "" };
+  let nonce: Bytes | undefined;
   let start: ProcessStart | undefined;
   let level: number | undefined;
   while (input.remaining > 0) {
     const tag = input.u8();
     const bytes = input.bytes(); // The size of the frame limits a field with an unknown tag.
+    if (tag === nonceTag) nonce = Uint8Array.from(bytes);
     if (tag === startTag) start = readStart(bytes);
     if (tag === levelTag) level = new ByteReader(bytes).u16();
     const text = printable(fromUtf8(cut(tag, bytes)));
     if (tag === textTag) fields.text = text;
+    else if (tag === toTag) fields.to = text;
     else if (tag === leaderTag) fields.leader = text;
     else if (tag === addressTag) fields.address = text;
     else if (tag === clientAddressTag) fields.clientAddress = text;
     else if (tag === bootIdTag) fields.bootId = /^[0-9a-f]{16}$/.test(text) ? text : "";
     else if (tag === serversTag) fields.servers = /^[\x20-\x7e]*$/.test(text) ? text : "";
   }
-  return { ...fields, start, level };
+  return { ...fields, start, level, nonce };
 }
 
 /**

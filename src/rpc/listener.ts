@@ -1,7 +1,6 @@
 import type { Clock, Timer } from "../env/clock.ts";
 import type { Acceptor, Net, Socket, SocketHandler } from "../env/net.ts";
-import { assert } from "../lib/assert.ts";
-import { DecodeError } from "../lib/codec.ts";
+import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
 import { type Frame, frameKind } from "./frame.ts";
@@ -19,6 +18,7 @@ import {
   type RefusalCode,
 } from "./hello.ts";
 import { KeepAlive } from "./keep-alive.ts";
+import { PortGuard, type PortSecurity } from "./port-guard.ts";
 import { RateLimitedLog } from "./rate-limited-log.ts";
 import { type ReadTurnOptions, ReadTurns } from "./read-turns.ts";
 import {
@@ -73,6 +73,8 @@ export interface ListenerOptions {
    * for connecting to the wrong port suggests this address.
    */
   readonly otherRoleAddress?: string;
+  /** Default: no TLS, and any process may connect as a peer. */
+  readonly security?: PortSecurity;
   readonly helloTimeoutMs?: number;
   /** Returns how many clients may be connected. This is a function because the number may change while the server runs. */
   readonly clientConnectionsMax?: () => number;
@@ -107,6 +109,7 @@ export class Listener<Context = unknown> {
   readonly #linkOptions: LinkOptions;
   readonly #owner: ListenerOwner<Context>;
   readonly #acceptor: Acceptor;
+  readonly #guard: PortGuard<Context>;
   /**
    * All open connections, each with the timer of its handshake timeout. The timer is undefined after a successful
    * handshake.
@@ -149,6 +152,7 @@ export class Listener<Context = unknown> {
       ...(options.closeGraceMs === undefined ? {} : { closeGraceMs: options.closeGraceMs }),
     };
     this.#owner = owner;
+    this.#guard = new PortGuard(options.security ?? {});
     this.#lines = new RateLimitedLog(env.clock, (line) => owner.log(line));
     this.#keepAlive = new KeepAlive(env.clock);
     const { clientTurn, peerTurn } = options;
@@ -213,6 +217,7 @@ export class Listener<Context = unknown> {
     const timer = this.#env.clock.after(timeoutMs, () => connection.terminate({ cause: "protocol", text }));
     this.#connections.set(connection, timer);
     this.#unaccepted.add(connection);
+    this.#guard.accept(socket, (why) => this.#refuse(connection, refuse("credentials", why)));
     if (this.#closing !== undefined) connection.terminate({ cause: "refused", text: "the node is stopping" });
     else if (this.#connections.size > this.#connectionsMax) this.#makeRoom();
     return connection.link;
@@ -246,7 +251,17 @@ export class Listener<Context = unknown> {
 
   /** The callbacks for a connection that has not completed its handshake yet. */
   readonly #beforeHello: ConnectionOwner<Context> = {
-    frame: (connection, frame) => this.#hello(connection, frame),
+    frame: (connection, frame) => {
+      if (connection.hello === undefined) return this.#hello(connection, frame);
+      const problem = this.#guard.problemOfProof(connection, frame);
+      if (problem === undefined) this.#greet(connection, connection.hello);
+      else this.#refuse(connection, refuse("credentials", problem));
+    },
+    beganTls: (connection) =>
+      this.#refuse(
+        connection,
+        refuse("credentials", "it began a TLS handshake, and this port does not use TLS"),
+      ),
     closed: (connection, closing) => {
       if (closing.cause === "protocol" || closing.cause === "full") this.#logClosed(connection, closing);
       this.#gone(connection);
@@ -268,32 +283,54 @@ export class Listener<Context = unknown> {
   #hello(connection: Connection<Context>, frame: Frame): void {
     if (frame.kind !== frameKind.hello) throw new DecodeError("the first frame is no hello");
     const hello = decodeHello(frame.reader());
-    this.#connections.get(connection)?.cancel();
     connection.hello = hello;
-    const { refusal, isMember, ...greeting } = this.#refusalOf(hello) ?? this.#owner.greet(hello, connection);
+    if (hello.purpose === "locate") return this.#locate(connection);
+    const refusal = this.#refusalOf(hello, connection);
+    if (refusal !== undefined) this.#refuse(connection, refusal);
+    else if (!this.#guard.challenge(connection, hello, frame)) this.#greet(connection, hello);
+  }
+
+  /** Tells a server that wants to join where peers connect. An empty address means this port. */
+  #locate(connection: Connection<Context>): void {
+    const { roles, otherRoleAddress = "" } = this.#options;
+    const text = "it has asked for the port for members";
+    this.#answer(
+      connection,
+      { ...refuse("role", text), leader: roles.includes("peer") ? "" : otherRoleAddress },
+      0,
+    );
+    this.#connections.get(connection)?.cancel();
+    connection.close(text, "refused");
+  }
+
+  #answer(connection: Connection<Context>, { refusal, ...greeting }: Greeting, version: number): void {
+    const body = new ByteWriter(256);
+    const { code = "accepted", text = "" } = refusal ?? {};
+    encodeHelloReply(body, { code, text, version, timeMs: 0, bootId: "", servers: "", ...greeting });
+    this.#guard.prove(connection, body.view());
+    connection.queue(frameKind.helloReply, 0, body.view());
+  }
+
+  #refuse(connection: Connection<Context>, greeting: Greeting): void {
+    const { code, text } = greeting.refusal!;
+    this.#connections.get(connection)?.cancel();
+    this.#answer(connection, greeting, 0);
+    const line = `Refused the connection from ${connection.remote}: ${text}`;
+    // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
+    // reason.
+    if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
+    // While a cluster forms, a faster member dials too early. That is normal, and that member logs it.
+    else if (code !== "state") this.#lines.tell(line, text);
+    connection.close(text, "refused");
+  }
+
+  /** Lets the owner decide about a connection that has shown all credentials that this port demands. */
+  #greet(connection: Connection<Context>, hello: Hello): void {
+    this.#connections.get(connection)?.cancel();
+    const { isMember, ...greeting } = this.#owner.greet(hello, connection);
     if (!connection.isOpen) return;
-    const output = connection.begin(frameKind.helloReply, 0, 0);
-    assert(output !== undefined, "nothing is sent before the answer to the hello");
-    encodeHelloReply(output, {
-      code: refusal?.code ?? "accepted",
-      text: refusal?.text ?? "",
-      version: refusal === undefined ? (commonVersion(hello) ?? 0) : 0,
-      timeMs: 0,
-      bootId: "",
-      servers: "",
-      ...greeting,
-    });
-    connection.end();
-    if (refusal !== undefined) {
-      const line = `Refused the connection from ${connection.remote}: ${refusal.text}`;
-      // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
-      // reason.
-      if (refusal.code === "busy" && hello.role === "client") this.#logLimit("clients", line);
-      // While a cluster forms, a faster member dials too early. That is normal, and that member logs it.
-      else if (refusal.code !== "state") this.#lines.tell(line, refusal.text);
-      connection.close(refusal.text, "refused");
-      return;
-    }
+    if (greeting.refusal !== undefined) return this.#refuse(connection, greeting);
+    this.#answer(connection, greeting, commonVersion(hello) ?? 0);
     connection.flush();
     connection.establish();
     connection.owner = this.#afterHello;
@@ -331,18 +368,10 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Returns a refusal if the handshake has no common protocol version, came to the wrong port, or exceeds the limit of
-   * clients. Otherwise returns undefined, and `ListenerOwner.greet` decides.
+   * Returns a refusal if the handshake has no common protocol version, came to the wrong port, lacks credentials, or
+   * exceeds the limit of clients. Otherwise returns undefined, and `ListenerOwner.greet` decides.
    */
-  #refusalOf(hello: Hello): Greeting | undefined {
-    const refuse = (code: RefusalCode, text: string): Greeting => ({
-      refusal: { code, text },
-      clusterId: noId,
-      nodeId: noId,
-      keyBytesMax: 0,
-      valueBytesMax: 0,
-      leader: "",
-    });
+  #refusalOf(hello: Hello, connection: Connection<Context>): Greeting | undefined {
     if (commonVersion(hello) === undefined)
       return refuse(
         "version",
@@ -350,6 +379,8 @@ export class Listener<Context = unknown> {
           `the other side ${hello.versionMin} to ${hello.versionMax}; upgrade the older one`,
       );
     if (!this.#options.roles.includes(hello.role)) return refuse("role", this.#wrongPort(hello.role));
+    const problem = this.#guard.problemOf(connection, hello);
+    if (problem !== undefined) return refuse("credentials", problem);
     const most = this.#clientConnectionsMax;
     if (hello.role === "client" && this.#accepted.client.size >= most)
       return refuse("busy", `${most} clients are connected, which is the most; try another node or later`);
@@ -380,4 +411,16 @@ export class Listener<Context = unknown> {
   #maybeClosed(): void {
     if (this.#connections.size === 0) this.#closing?.resolve();
   }
+}
+
+/** Returns a refusal that tells nothing about this node and its cluster. */
+export function refuse(code: RefusalCode, text: string): Greeting {
+  return {
+    refusal: { code, text },
+    clusterId: noId,
+    nodeId: noId,
+    keyBytesMax: 0,
+    valueBytesMax: 0,
+    leader: "",
+  };
 }

@@ -1,6 +1,5 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Net } from "../env/net.ts";
 import { statusOf } from "../kv/result-status.ts";
 import { type Address, formatAddress, parseAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
@@ -8,6 +7,7 @@ import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { profileOf } from "../replica/members/profile.ts";
 import { ClientEnd } from "../rpc/client-end.ts";
+import { type SecuredDialer, withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { encodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
@@ -15,7 +15,7 @@ import { decodeAnswerHead, decodeRefusal } from "../rpc/reply.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 
 export interface JoiningOptions {
-  readonly env: { readonly clock: Clock; readonly net: Net };
+  readonly env: { readonly clock: Clock; readonly net: SecuredDialer };
   /**
    * Returns the addresses to send the join request to; at least one on the first call. They are tried in turn until the
    * leader is found.
@@ -45,7 +45,11 @@ const askTimeoutMs = 5_000;
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<string>();
+  /** The address of the server that is asked, as clients know it. */
+  #asked: Address;
   #end: ClientEnd;
+  /** Whether `#end` only asks for the address of the port for peers. */
+  #isLocating = false;
   /**
    * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
    * gone.
@@ -59,7 +63,8 @@ export class Joining {
 
   constructor(options: JoiningOptions) {
     this.#options = options;
-    this.#end = this.#endAt(options.via()[0]!);
+    this.#asked = options.via()[0]!;
+    this.#end = this.#endAt(this.#asked);
   }
 
   /** Resolves with the id of the cluster. Rejects with a KvraftError when the cluster refuses this node for good. */
@@ -78,7 +83,8 @@ export class Joining {
   async #ask(): Promise<void> {
     const { nodeId, address, level } = this.#options;
     const request = { nodeId, ...profileOf(address, level) };
-    const result = await this.#end.call(
+    const end = this.#end;
+    const result = await end.call(
       method.join,
       (body) => {
         encodeRequestHead(body, askTimeoutMs);
@@ -87,8 +93,10 @@ export class Joining {
       askTimeoutMs,
     );
     if (this.#isOver) return;
+    if (end !== this.#end) return this.#ask(); // The port for peers is known now.
     try {
-      if (result.ok) this.#answered(new ByteReader(result.body));
+      if (result.ok && this.#isLocating) this.#failed("it has answered without proof that it is a member");
+      else if (result.ok) this.#answered(new ByteReader(result.body));
       else this.#failed(result.text);
     } catch (error) {
       if (error instanceof DecodeError) this.#tell(`the answer cannot be read: ${error.message}`);
@@ -128,12 +136,14 @@ export class Joining {
   /** Chooses the server for the next join request: `named`, the leader from a redirect, or else the next known server. */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
-    if (servers !== "") this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
+    if (servers !== "" && !this.#isLocating)
+      this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
     // After an address change, a follower may redirect to its own address. Ignore that redirect and try the next server.
-    const asked = formatAddress(this.#end.address);
+    const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
-    if (formatAddress(next) === asked) return;
+    if (formatAddress(next) === asked && this.#options.env.net.credentials === undefined) return;
+    this.#asked = next;
     void this.#end.close();
     this.#end = this.#endAt(next);
   }
@@ -144,20 +154,44 @@ export class Joining {
     const known = new Map(this.#options.via().map((server) => [formatAddress(server), server]));
     for (const server of this.#learned)
       if (formatAddress(server) !== own) known.set(formatAddress(server), server);
-    if (known.size === 0) return this.#end.address;
+    if (known.size === 0) return this.#asked;
     this.#at = (this.#at + 1) % known.size;
     return [...known.values()][this.#at]!;
   }
 
+  /**
+   * Returns the connection for the join request. A server without credentials asks as a client. A server with credentials
+   * asks as a peer, so it first asks `address` where peers connect. That answer needs no proof, because the next dial
+   * checks the credentials.
+   */
   #endAt(address: Address): ClientEnd {
-    const { clusterId = noId } = this.#options;
+    const { env, clusterId = noId } = this.#options;
     const hello = makeHello({ clusterId, nodeId: noId, role: "client", purpose: "client" });
-    return new ClientEnd(this.#options.env, address, hello);
+    if (env.net.credentials === undefined) return new ClientEnd(env, address, hello);
+    this.#isLocating = true;
+    const plain = { clock: env.clock, net: withCredentials(env.net, undefined) };
+    return new ClientEnd(
+      plain,
+      address,
+      { ...hello, clusterId: noId, role: "peer", purpose: "locate" },
+      {
+        onDialFailed: ({ reply }) => {
+          if (reply === undefined) return;
+          void this.#end.close();
+          this.#isLocating = false;
+          this.#end = new ClientEnd(env, parseAddress(reply.leader) ?? address, {
+            ...hello,
+            role: "peer",
+            purpose: "join",
+          });
+        },
+      },
+    );
   }
 
   #tell(line: string): void {
     if (line === this.#lastLine) return;
     this.#lastLine = line;
-    this.#options.log(`waiting to join through ${formatAddress(this.#end.address)}: ${line}`);
+    this.#options.log(`waiting to join through ${formatAddress(this.#asked)}: ${line}`);
   }
 }

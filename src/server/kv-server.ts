@@ -1,5 +1,5 @@
 import packageJson from "../../package.json" with { type: "json" };
-import type { ListedServer, ServerConfig } from "../config/config.ts";
+import type { ListedServer, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import { appendTo } from "../env/appended-file.ts";
 import type { Timer } from "../env/clock.ts";
@@ -8,19 +8,19 @@ import type { Env } from "../env/env.ts";
 import { Prng } from "../env/prng.ts";
 import { realEnv } from "../env/real-env.ts";
 import { supportedLevel } from "../kv/level.ts";
-import { type Address, parseFindableAddress } from "../lib/address.ts";
+import type { Address } from "../lib/address.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";
 import { type DataFolder, openDataFolder } from "../replica/folder/data-folder.ts";
 import type { Identity } from "../replica/folder/identity.ts";
 import { newId } from "../replica/folder/ids.ts";
-import { ownProfile } from "../replica/members/profile.ts";
+import { ownProfile, profileOf } from "../replica/members/profile.ts";
 import type { Closing } from "../rpc/byte-link.ts";
 import type { Connection } from "../rpc/connection.ts";
 import { type Frame, frameKind } from "../rpc/frame.ts";
-import { firstServers, type Hello, noId } from "../rpc/hello.ts";
-import type { Greeting } from "../rpc/listener.ts";
+import { firstServers, type Hello } from "../rpc/hello.ts";
+import { type Greeting, refuse } from "../rpc/listener.ts";
 import { clientMethodMax, method } from "../rpc/method.ts";
 import { AuditLog } from "../service/access/audit-log.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
@@ -36,11 +36,15 @@ import {
   type FormRequest,
 } from "./formation-messages.ts";
 import { Gateway } from "./gateway.ts";
+import { refusalOf } from "./hello-refusal.ts";
 import { Joining } from "./joining.ts";
 import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
 import { PeerAdmission } from "./peer-admission.ts";
+import type { ReadFile } from "./security/cluster-key-files.ts";
+import { refusesJoin } from "./security/join-check.ts";
+import { ServerSecurity } from "./security/server-security.ts";
 import { describePorts, ServerPorts } from "./server-ports.ts";
 
 export type LogLevel = "error" | "warn" | "info" | "debug";
@@ -56,6 +60,8 @@ export interface KVServerOptions {
    * (kv/DESIGN.md). Only tests set it.
    */
   readonly level?: number;
+  /** Reads the files of `clusterKey`. Only simulations set it. */
+  readonly readFile?: ReadFile;
 }
 
 /** Milliseconds between two checks whether the data folder was removed or replaced. */
@@ -82,6 +88,7 @@ export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
   readonly stopped: Promise<KvraftError | undefined>;
   readonly monitor: Monitor;
+  readonly security: ServerSecurity;
 
   readonly gateway: Gateway;
   readonly #config: ServerConfig;
@@ -109,6 +116,7 @@ export class KVServer {
     const env = options.env ?? realEnv();
     const log = options.log ?? (() => {});
     checkDescriptors(descriptorsOf(env.descriptorsMax, config));
+    const security = new ServerSecurity(env, config, log, options.readFile);
     const lock = lockFolder(env, config.dataDir);
     try {
       const folder = openDataFolder(
@@ -118,7 +126,7 @@ export class KVServer {
         (line) => log("warn", line),
         options.level,
       );
-      return new KVServer(config, { ...options, env, log }, folder, lock);
+      return new KVServer(config, { ...options, env: security.env, log }, folder, lock, security);
     } catch (error) {
       lock.release();
       throw error;
@@ -135,7 +143,9 @@ export class KVServer {
     }: Required<Pick<KVServerOptions, "env" | "log">> & KVServerOptions,
     folder: DataFolder,
     lock: DiskLock,
+    security: ServerSecurity,
   ) {
+    this.security = security;
     // Copy the settings `limits` and `history`, because `reload` modifies them and the caller's object must not change.
     this.#config = { ...config, limits: { ...config.limits }, history: { ...config.history } };
     this.#level = level;
@@ -170,7 +180,11 @@ export class KVServer {
       ...{ env, config, version, ports: this.#ports },
       node: () => this.#node,
       isStopping: () => this.#isStopping,
-      certificates: () => [],
+      certificates: () => security.expiries(),
+    });
+    security.start({
+      members: () => this.#node?.replica.members.inForce.list ?? [],
+      each: (role, visit) => this.#ports.each(role, visit),
     });
     const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
     const node = `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`;
@@ -209,9 +223,10 @@ export class KVServer {
 
   /**
    * Applies new settings to the running server: `history`, and the `limits` named in `liveLimits`. Any other limit changes
-   * only at a restart.
+   * only at a restart. Also reads the certificates and keys again.
    */
-  reload({ history, limits }: Pick<ServerConfig, "history" | "limits">): void {
+  reload({ history, limits, ...files }: Pick<ServerConfig, "history" | "limits"> & SecurityConfig): void {
+    this.security.reload(files);
     Object.assign(this.#config.history, history);
     for (const key of liveLimits) Object.assign(this.#config.limits, { [key]: limits[key] });
   }
@@ -221,6 +236,7 @@ export class KVServer {
       {
         env: this.#env,
         config: this.#config,
+        security: this.security,
         memberCount: () => this.#node?.replica.serverAddresses.length ?? 0,
         openRequestsMax: () => this.#node?.service.openRequestsMax ?? openRequestsMax,
       },
@@ -249,6 +265,7 @@ export class KVServer {
       failed: (error) => this.#fail(error),
       membersChanged: (removed) => {
         if (removed.length > 0) this.#closeConnectionsOf(removed);
+        this.security.recheckPeers();
         this.#sendServersToClients();
         this.#ports.checkDescriptors();
       },
@@ -329,6 +346,8 @@ export class KVServer {
 
   /** Answers a hello, the first message on a connection. The connection is refused when the answer has a `refusal`. */
   #greet(hello: Hello, connection: Connection<ConnectionInfo>): Greeting {
+    const distrust = this.security.problemOf(connection, hello);
+    if (distrust !== undefined) return refuse("credentials", distrust);
     const { nodeId, clusterId } = this.#node?.replica.identity ?? this.#folder.identity;
     const { keyBytes, valueBytes } = this.#config.limits;
     const leader = this.#node?.replica.leaderAddress ?? "";
@@ -339,7 +358,7 @@ export class KVServer {
       servers: this.#node?.replica.serverAddresses.join(" ") ?? "",
       ...(this.#node && { start: this.#node.replica.boots.start }),
     };
-    const refusal = this.#refusalOf(hello);
+    const refusal = refusalOf(hello, this.#node?.replica);
     if (refusal !== undefined) return { ...welcome, refusal };
     const isPeer = hello.purpose === "control" || hello.purpose === "bulk";
     const peer = isPeer ? (hello.nodeId as NodeId) : undefined;
@@ -349,7 +368,17 @@ export class KVServer {
     if (problem) return { ...welcome, refusal: { code: "busy", text: problem } };
     const { purpose, address, clientAddress = address, level = 1 } = hello;
     connection.link.traffic = isPeer ? this.#node?.replica.peers.traffic : this.#node?.clientTraffic;
-    connection.context = { purpose, peer, bootId, address, clientAddress, level, isDirty: false };
+    const certificateName = hello.role === "client" ? connection.socket.certificate?.name : undefined;
+    connection.context = {
+      purpose,
+      peer,
+      bootId,
+      address,
+      clientAddress,
+      level,
+      certificateName,
+      isDirty: false,
+    };
     if (!isPeer) connection.context.series = this.#node?.requestMeter.byProtocol.native;
     this.gateway.greeted(connection);
     if (peer !== undefined && hello.start !== undefined) {
@@ -376,49 +405,6 @@ export class KVServer {
   }
 
   /**
-   * Returns why this server refuses a hello. Returns undefined when nothing is wrong with the hello. The main rules are:
-   *
-   * - A client must not name another cluster than the one of this server.
-   * - A peer must name this cluster, support its level (which commands and formats it may use), and not be a removed node.
-   * - A hello for forming a cluster (purpose `form`) may name any cluster. Only the number of such connections is limited.
-   */
-  #refusalOf(hello: Hello): Greeting["refusal"] {
-    const own = this.#node?.replica.identity.clusterId ?? noId;
-    const isForeign = hello.clusterId !== noId && hello.clusterId !== own;
-    if ((hello.role === "client") !== (hello.purpose === "client"))
-      return { code: "role", text: `A ${hello.role} does not connect for ${hello.purpose}` };
-    if (hello.purpose === "form") return undefined;
-    if (own !== noId && isForeign)
-      return { code: "cluster", text: `This is cluster ${own}, not ${hello.clusterId}; check the addresses` };
-    if (hello.role === "client") return undefined;
-    if (this.#node === undefined)
-      return { code: "state", text: "This server is still waiting for the others to form the cluster" };
-    for (const address of [hello.address, hello.clientAddress])
-      if (address !== undefined && parseFindableAddress(address) === undefined)
-        return {
-          code: "node",
-          text: `Other nodes cannot find node ${hello.nodeId} at ${address}; set its ip`,
-        };
-    if (hello.nodeId === this.#node.replica.identity.nodeId)
-      return {
-        code: "node",
-        text: `This is node ${hello.nodeId} itself; another member is listed at its address`,
-      };
-    if (this.#node.replica.members.isRemoved(hello.nodeId))
-      return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
-    if (hello.clusterId !== own || !this.#node.replica.isWelcome(hello.nodeId))
-      return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
-    if (hello.start === undefined)
-      return { code: "version", text: "A member says when its process was started; upgrade it" };
-    const { level } = this.#node.replica.machine;
-    if ((hello.level ?? 1) < level) {
-      const text = `Cluster ${own} has level ${level}, and node ${hello.nodeId} supports less; upgrade that server`;
-      return { code: "level", text };
-    }
-    return this.#node.replica.boots.refusalOf(hello.nodeId as NodeId, hello.start.boot.id);
-  }
-
-  /**
    * Dispatches a received frame. Throws DecodeError if this kind of connection may not carry it, for example a Raft
    * message from a client.
    */
@@ -430,18 +416,26 @@ export class KVServer {
     else if (frame.kind === frameKind.request && info.purpose === "client") this.#request(connection, frame);
     else if (frame.kind === frameKind.request && info.peer !== undefined && isForPeers(frame.method))
       this.#request(connection, frame);
+    else if (frame.kind === frameKind.request && info.purpose === "join" && frame.method === method.join)
+      this.#request(connection, frame);
     else if (frame.kind === frameKind.request && frame.method === method.form)
       this.#formRequest(connection, frame);
     else throw new DecodeError(`a ${info.purpose} connection does not carry frames of this kind`);
   }
 
   #request(connection: Connection<ConnectionInfo>, frame: Frame): void {
+    if (frame.method === method.join && refusesJoin(this.security, connection, frame)) return;
     if (this.#node !== undefined) this.#node.request(connection, frame);
     else answerUnformed(connection, frame, this.#folder.identity, ownProfile(this.#config, this.#level));
   }
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
-    const reply = this.#formReply(decodeFormRequest(frame.reader()));
+    const request = decodeFormRequest(frame.reader());
+    // Only the first server of the list proposes a cluster, so a proposal needs the certificate of that server.
+    const first = profileOf(this.#config.servers[0]!, this.#level);
+    const problem = request.prepare && this.security.problemOfClaim(connection, request.nodeId, first);
+    if (problem !== undefined) throw new DecodeError(problem);
+    const reply = this.#formReply(request);
     if (reply === undefined) return;
     const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
     if (body === undefined) return;
@@ -518,6 +512,7 @@ export class KVServer {
 
   async #close(error: KvraftError | undefined): Promise<void> {
     this.#folderWatch?.cancel();
+    this.security.stop();
     await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
     this.#folder.close(error === undefined);
     this.#ended.resolve(error);

@@ -38,7 +38,7 @@ export class NodeUsers {
     this.#options = options;
     this.#replica = replica;
     this.#service = service;
-    const checksPeers = "clusterKey" in config || "peerTls" in config;
+    const checksPeers = (config.clusterKey ?? config.peerTls ?? config.tls) !== undefined;
     this.#owesWarning = !checksPeers;
     this.#checks = new PasswordChecks(env.clock, env.passwords ?? argon2);
     this.logins = new Logins({

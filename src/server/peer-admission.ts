@@ -45,7 +45,7 @@ export class PeerAdmission {
     unknownMax: number,
   ): string | undefined {
     const { nodeId, purpose, isAdmitted, isMember } = applicant;
-    if (purpose === "form") {
+    if (isBeforeMembership(purpose)) {
       if (this.#formCount >= formConnectionsMax)
         return `${formConnectionsMax} servers ask about forming a cluster already`;
       this.#formCount++;
@@ -66,7 +66,7 @@ export class PeerAdmission {
 
   /** Unregisters a closed connection, which frees its place in the connection limits. */
   gone(connection: Connection<ConnectionInfo>): void {
-    if (connection.context?.purpose === "form") this.#formCount--;
+    if (isBeforeMembership(connection.context?.purpose)) this.#formCount--;
     this.#unknown.delete(connection);
     const group = this.#groups.get(connection);
     if (group === undefined) return;
@@ -75,4 +75,9 @@ export class PeerAdmission {
     if (left.length > 0) this.#byGroup.set(group, left);
     else this.#byGroup.delete(group);
   }
+}
+
+/** Connections for forming and for joining a cluster share one limit. */
+function isBeforeMembership(purpose: HelloPurpose | undefined): boolean {
+  return purpose === "form" || purpose === "join";
 }

@@ -16,11 +16,13 @@ import {
   problemOfDescriptors,
   unknownPeersMaxOf,
 } from "./descriptors.ts";
+import type { ServerSecurity } from "./security/server-security.ts";
 import { clientTurnBytesMax, clientTurnMs, peerTurnBytesMax, peerTurnMs } from "./server-limits.ts";
 
 export interface ServerPortsOptions {
   readonly env: Env;
   readonly config: ServerConfig;
+  readonly security: Pick<ServerSecurity, "ofPort">;
   /** Returns the number of members that this server knows; 0 before it belongs to a cluster. */
   readonly memberCount: () => number;
   /** Returns how many requests of one connection may wait for an answer. */
@@ -146,6 +148,7 @@ export class ServerPorts {
     const { limits } = config;
     const options: ListenerOptions = {
       ...{ host, port, ...roles, connectionsMax },
+      security: this.#options.security.ofPort(roles.roles),
       clientConnectionsMax: () => this.#clientsMax,
       outputBytesMax: limits.clientOutputBytes,
       clientBytesMax: limits.clientBytes,

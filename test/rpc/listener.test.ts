@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "bun:test";
-import { concatBytes, fromHex, toUtf8 } from "../../src/lib/bytes.ts";
+import { concatBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../src/lib/codec.ts";
 import { ClientEnd } from "../../src/rpc/client-end.ts";
 import { beginFrame, endFrame, FrameParser, frameKind } from "../../src/rpc/frame.ts";
@@ -76,19 +76,11 @@ async function expectHealthy(end: ClientEnd): Promise<void> {
   expect(result.ok).toBe(true);
 }
 
-/** The first bytes of a real TLS 1.3 ClientHello. */
-const tlsHello = fromHex("16030100f8010000f40303")!;
-
 test.each([
   [
     "HTTP",
     toUtf8("GET / HTTP/1.1\r\nHost: x\r\n\r\n"),
     /: a frame claims 542393671 bytes, at most 4096 are allowed$/,
-  ],
-  [
-    "TLS",
-    concatBytes([tlsHello, new Uint8Array(240)]),
-    /: a frame claims \d+ bytes, at most 4096 are allowed$/,
   ],
   ["zeros", new Uint8Array(100), /: a frame of 0 bytes fails its checksum$/],
   ["a request without a hello", frame(frameKind.request, 1, 1, () => {}), /: the first frame is no hello$/],

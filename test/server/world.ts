@@ -138,6 +138,8 @@ export class Machine {
   lines: string[] = [];
   /** The part of `lines` with the level warn or error. */
   warnings: string[] = [];
+  /** The files of the setting `clusterKey`. */
+  readonly files = new Map<string, Uint8Array>();
   #kill = () => {};
 
   constructor(world: World, place: number) {
@@ -197,7 +199,8 @@ export class Machine {
       this.lines.push(line);
       if (level === "warn" || level === "error") this.warnings.push(line);
     };
-    const options = { env, log, level: this.level, ...(join && { join }) };
+    const readFile = (path: string) => this.files.get(path);
+    const options = { env, log, level: this.level, readFile, ...(join && { join }) };
     const server = KVServer.start({ ...this.config, ...config }, options);
     this.server = server;
     this.clock = clock;

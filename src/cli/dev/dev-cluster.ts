@@ -1,4 +1,4 @@
-import { closeSync, constants, fstatSync, openSync, readFileSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import type { Subprocess } from "bun";
 import { BunDisk } from "../../env/bun-disk.ts";
 import type { DiskLock } from "../../env/disk.ts";
@@ -6,7 +6,8 @@ import { replaceFile } from "../../env/replace-file.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { readIdentity } from "../../replica/folder/identity.ts";
-import { type DevPlan, devConfigName, devConfigPath, devServerConfig } from "./dev-plan.ts";
+import { newClusterKey } from "../cert/key.ts";
+import { type DevPlan, devConfigName, devConfigPath, devKeyPath, devServerConfig } from "./dev-plan.ts";
 import { isListening } from "./port-reservation.ts";
 
 /** `listen` waits at most this many milliseconds until all servers accept connections. */
@@ -49,6 +50,9 @@ export class DevCluster {
   start(): void {
     const { dataDir, servers } = this.#plan;
     try {
+      // An existing key stays, because a server that has joined may have a copy. A crash can leave an empty one.
+      const keyPath = devKeyPath(dataDir);
+      if (Bun.file(keyPath).size === 0) writeFileSync(keyPath, newClusterKey(), { mode: 0o600 });
       const disk = new BunDisk();
       for (const me of servers.keys())
         replaceFile(disk, dataDir, devConfigName(me), toUtf8(devServerConfig(this.#plan, me)));

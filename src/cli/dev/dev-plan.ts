@@ -121,9 +121,14 @@ export function devServerConfig(plan: DevPlan, me: number): string {
   const servers = plan.servers.map(({ host, port }) => `  - { ip: ${host}, port: ${port} }\n`);
   return (
     `${mark} at each start: ${formatAddress(plan.servers[me]!)}\n` +
+    `clusterKey: ${JSON.stringify(devKeyPath(plan.dataDir))}\n` +
     `http: { listen: "${host}:${plan.httpPorts[me]}" }\n` +
     `me: ${me}\nservers:\n${servers.join("")}dataDir: ${JSON.stringify(serverFolder(plan.dataDir, me))}\n`
   );
+}
+
+export function devKeyPath(dataDir: string): string {
+  return `${dataDir}/cluster.key`;
 }
 
 export function devConfigName(me: number): string {

@@ -4,10 +4,10 @@ export const canary: Canary = {
   fault: "A removed node gets answers like a member, and does not learn of its removal.",
   edits: [
     {
-      file: "src/server/kv-server.ts",
-      from: `    if (this.#node.replica.members.isRemoved(hello.nodeId))
+      file: "src/server/hello-refusal.ts",
+      from: `  if (replica.members.isRemoved(hello.nodeId))
 `,
-      to: `    if (hello.nodeId === "")
+      to: `  if (hello.nodeId === "")
 `,
     },
     {

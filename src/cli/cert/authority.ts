@@ -1,0 +1,109 @@
+/** Issues certificates. Import this file lazily: the X.509 library takes longer to load than `kvraft get` takes to run. */
+import "reflect-metadata";
+import { createPrivateKey, KeyObject, randomBytes } from "node:crypto";
+import { isIP } from "node:net";
+import * as x509 from "@peculiar/x509";
+
+/** A certificate and its private key, both as PEM text. */
+export interface KeyPair {
+  readonly cert: string;
+  readonly key: string;
+}
+
+export interface Validity {
+  readonly notBefore: Date;
+  readonly notAfter: Date;
+}
+
+/** Every TLS library knows P-256, and its handshakes cost a server a fraction of those with RSA. */
+const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
+
+/** Makes a CA. Its name gets a random end, so that an old and a new CA can be told apart during a rotation. */
+export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
+  const keys = await newKeys();
+  const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    name: subjectOf(`${name} ${randomBytes(4).toString("hex")}`),
+    ...{ keys, signingAlgorithm: algorithm, ...validity },
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+    ],
+  });
+  return pairOf(certificate, keys);
+}
+
+/**
+ * Issues a certificate with the common name `name`. With `hosts` it is for a server, which also shows it when it dials its
+ * peers. Without, it is for a client, and no server can use it. It ends no later than the CA.
+ */
+export async function issue(
+  ca: KeyPair,
+  name: string,
+  hosts: readonly string[],
+  validity: Validity,
+): Promise<KeyPair> {
+  const { issuer, signer, keyId } = await open(ca);
+  const keys = await newKeys();
+  const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
+  const certificate = await x509.X509CertificateGenerator.create({
+    ...{ subject: subjectOf(name), publicKey: keys.publicKey, notBefore: validity.notBefore, ...signer },
+    notAfter: validity.notAfter < issuer.notAfter ? validity.notAfter : issuer.notAfter,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension(hosts.length === 0 ? [clientAuth] : [serverAuth, clientAuth]),
+      ...(hosts.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(names)]),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      ...keyId,
+    ],
+  });
+  return pairOf(certificate, keys);
+}
+
+/**
+ * Returns a revocation list with `certificates` and the entries of the list `before`. It is valid as long as the CA,
+ * because an expired list locks everybody out. Throws if another CA has signed `before`.
+ */
+export async function revoke(ca: KeyPair, certificates: readonly string[], before?: string): Promise<string> {
+  const { issuer, signer, keyId } = await open(ca);
+  const old = before === undefined ? undefined : new x509.X509Crl(before);
+  if (old !== undefined && !(await old.verify({ publicKey: issuer })))
+    throw new Error("another CA has signed the present revocation list");
+  const dates = new Map(
+    certificates.map((text) => [new x509.X509Certificate(text).serialNumber, new Date()]),
+  );
+  for (const { serialNumber, revocationDate } of old?.entries ?? []) dates.set(serialNumber, revocationDate);
+  // Without a reason, the library writes an empty list of extensions, which BoringSSL refuses.
+  const reason = x509.X509CrlReason.privilegeWithdrawn;
+  const list = await x509.X509CrlGenerator.create({
+    ...{ ...signer, thisUpdate: issuer.notBefore, nextUpdate: issuer.notAfter, extensions: keyId },
+    entries: [...dates].map(([serialNumber, revocationDate]) => ({ serialNumber, revocationDate, reason })),
+  });
+  return `${x509.PemConverter.encode(list.rawData, "X509 CRL")}\n`;
+}
+
+/** Prepares a CA for signing. The CA may come from another tool, and have an RSA key. */
+async function open(ca: KeyPair) {
+  const issuer = new x509.X509Certificate(ca.cert);
+  const signingAlgorithm = { ...issuer.publicKey.algorithm, hash: "SHA-256" };
+  const bytes = createPrivateKey(ca.key).export({ type: "pkcs8", format: "der" });
+  const signingKey = await crypto.subtle.importKey("pkcs8", bytes, signingAlgorithm, false, ["sign"]);
+  const id = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
+  const keyId = id === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(id)];
+  return { issuer, keyId, signer: { issuer: issuer.subjectName, signingKey, signingAlgorithm } };
+}
+
+function subjectOf(name: string): x509.Name {
+  return new x509.Name([{ CN: [{ utf8String: name }] }]);
+}
+
+function newKeys(): Promise<CryptoKeyPair> {
+  return crypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+}
+
+function pairOf(certificate: x509.X509Certificate, { privateKey }: CryptoKeyPair): KeyPair {
+  const key = KeyObject.from(privateKey).export({ type: "pkcs8", format: "pem" });
+  return { cert: `${certificate.toString("pem")}\n`, key: String(key) };
+}

@@ -1,0 +1,26 @@
+import type { Command } from "../context.ts";
+import { CertFolder, daysFlag, dirFlag } from "./cert-folder.ts";
+
+const daysDefault = 3650;
+
+export const certCaCommand: Command = {
+  name: "cert ca",
+  summary: "Make a certificate authority (CA)",
+  usage: "",
+  argumentsMin: 0,
+  argumentsMax: 0,
+  flags: [
+    dirFlag,
+    daysFlag(daysDefault),
+    { name: "peer", summary: "make the members' own CA: peer-ca.crt and peer-ca.key" },
+  ],
+  details:
+    "Writes ca.crt, which all servers and clients get, and ca.key, which signs and belongs on no server.",
+  examples: ["kvraft cert ca", "kvraft cert ca --peer"],
+  async run(context, call) {
+    const folder = new CertFolder(context, call, certCaCommand);
+    const validity = folder.validity(daysDefault);
+    const { makeAuthority } = await import("./authority.ts");
+    return folder.writePair(folder.caName, await makeAuthority(`kvraft ${folder.caName}`, validity));
+  },
+};

@@ -1,0 +1,128 @@
+import * as fs from "node:fs";
+import { ParsedCertificate, pemBlocks } from "../../env/parsed-certificate.ts";
+import { pemBytesMax, TlsFiles } from "../../env/tls-files.ts";
+import { nodeCrypto } from "../../env/tls-modules.ts";
+import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { usageError } from "../args.ts";
+import type { Call, Command, Context, Flag } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { folderFlag } from "../folder-flag.ts";
+import { NewFile } from "../new-file.ts";
+import { printDone } from "../output.ts";
+import type { KeyPair, Validity } from "./authority.ts";
+
+export const dirFlag: Flag = {
+  name: "dir",
+  value: "FOLDER",
+  summary: "the folder of the certificates (default: certs)",
+};
+export const peerFlag: Flag = {
+  name: "peer",
+  summary: "use the members' own CA, peer-ca.crt, instead of ca.crt",
+};
+
+export function daysFlag(otherwise: number): Flag {
+  return {
+    name: "days",
+    value: "N",
+    summary: `how many days the certificate is valid (default: ${otherwise})`,
+  };
+}
+
+const hourMs = 3_600_000;
+const daysMax = 36_500;
+
+/** The folder that a `cert` command works in. */
+export class CertFolder {
+  readonly path: string;
+  /** The name of the files of the CA, without the ending. */
+  readonly caName: string;
+  readonly #context: Context;
+  readonly #call: Call;
+  readonly #command: Command;
+
+  constructor(context: Context, call: Call, command: Command) {
+    this.path = folderFlag(call, "dir", command) ?? "certs";
+    this.caName = call.flags.has("peer") ? "peer-ca" : "ca";
+    this.#context = context;
+    this.#call = call;
+    this.#command = command;
+  }
+
+  /** Returns the time of --days. It began an hour ago, because the clock of another machine may be behind. */
+  validity(daysDefault: number): Validity {
+    const text = String(this.#call.flags.get("days") ?? daysDefault);
+    const days = /^\d+$/.test(text) ? Number(text) : 0;
+    if (days < 1 || days > daysMax)
+      throw usageError(
+        `--days is ${JSON.stringify(text)}, must be a whole number from 1 to ${daysMax}`,
+        this.#command,
+      );
+    return { notBefore: new Date(Date.now() - hourMs), notAfter: new Date(Date.now() + days * 24 * hourMs) };
+  }
+
+  /** Calls `sign` with the CA of the folder. Throws a KvraftError if the CA is missing or cannot sign. */
+  async withCa<T>(sign: (ca: KeyPair) => Promise<T>): Promise<T> {
+    const paths = { cert: `${this.path}/${this.caName}.crt`, key: `${this.path}/${this.caName}.key` };
+    const unusable = (why: string) =>
+      new KvraftError("CONFIG", `Cannot sign with ${JSON.stringify(paths.cert)}: ${why}`);
+    if (!fs.existsSync(paths.cert))
+      throw unusable(
+        `there is no such file; run "kvraft cert ca${this.caName === "ca" ? "" : " --peer"}" first`,
+      );
+    const { options } = new TlsFiles(paths).context;
+    const [own] = await readCertificates(this.#context, paths.cert);
+    if (!own!.x509.ca) throw unusable("it is no CA");
+    if (own!.notAfterMs < Date.now()) throw unusable("it has expired; make a new CA in another folder");
+    try {
+      return await sign({ cert: own!.x509.toString(), key: options.key! });
+    } catch (error) {
+      throw error instanceof KvraftError ? error : unusable(messageOf(error));
+    }
+  }
+
+  writePair(name: string, { cert, key }: KeyPair): Promise<number> {
+    return this.write({ [`${name}.crt`]: cert, [`${name}.key`]: key });
+  }
+
+  /** Writes new files and prints their paths. Writes none if one exists. Only the owner can read a file `*.key`. */
+  async write(texts: Readonly<Record<string, string>>): Promise<number> {
+    try {
+      fs.mkdirSync(this.path, { recursive: true });
+    } catch (error) {
+      throw new KvraftError(
+        "IO_ERROR",
+        `Cannot create the folder ${JSON.stringify(this.path)}: ${messageOf(error)}`,
+      );
+    }
+    const paths = Object.keys(texts).map((name) => `${this.path}/${name}`);
+    const files: NewFile[] = [];
+    try {
+      for (const path of paths) files.push(new NewFile(path, path.endsWith(".key") ? 0o600 : 0o644));
+      for (const [at, text] of Object.values(texts).entries()) await files[at]!.send(toUtf8(text));
+      for (const file of files) file.finish();
+    } finally {
+      for (const file of files) file.close();
+    }
+    printDone(this.#context, this.#call.settings, `wrote ${paths.join(" and ")}`, { files: paths });
+    return exitStatus.done;
+  }
+}
+
+/** Returns the certificates of a PEM file: at least one. Throws a KvraftError otherwise. */
+export async function readCertificates(context: Context, path: string): Promise<ParsedCertificate[]> {
+  const unreadable = (why: string) =>
+    new KvraftError("CONFIG", `Cannot read the certificate ${JSON.stringify(path)}: ${why}`);
+  const content = await context.readFile(path, pemBytesMax);
+  if (content === undefined) throw unreadable("there is no such file");
+  const blocks = pemBlocks(fromUtf8(content), "CERTIFICATE");
+  if (blocks.length === 0)
+    throw unreadable("wanted complete PEM blocks that begin with -----BEGIN CERTIFICATE-----");
+  const { X509Certificate } = nodeCrypto();
+  try {
+    return blocks.map((block) => new ParsedCertificate(new X509Certificate(block)));
+  } catch (error) {
+    throw unreadable(messageOf(error));
+  }
+}

@@ -1,0 +1,30 @@
+import { toHex } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Command } from "../context.ts";
+import { CertFolder, dirFlag } from "./cert-folder.ts";
+
+export const certKeyCommand: Command = {
+  name: "cert key",
+  summary: "Make a cluster key, for members without TLS",
+  usage: "[name]",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  flags: [dirFlag],
+  details:
+    "Writes NAME.key, by default cluster.key. Copy it to all members, and name it in their setting clusterKey.",
+  examples: ["kvraft cert key", "kvraft cert key next"],
+  async run(context, call) {
+    const [name = "cluster"] = call.positionals;
+    if (!/^\w[\w.-]{0,63}$/.test(name))
+      throw usageError(
+        `Cannot name a key ${JSON.stringify(name)}: wanted letters, digits and _.-`,
+        certKeyCommand,
+      );
+    return new CertFolder(context, call, certKeyCommand).write({ [`${name}.key`]: newClusterKey() });
+  },
+};
+
+/** Returns the content of a new key file: 32 random bytes as hexadecimal digits. */
+export function newClusterKey(): string {
+  return `${toHex(crypto.getRandomValues(new Uint8Array(32)))}\n`;
+}

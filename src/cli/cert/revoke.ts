@@ -1,0 +1,65 @@
+import { BunDisk } from "../../env/bun-disk.ts";
+import { replaceFile } from "../../env/replace-file.ts";
+import { pemBytesMax } from "../../env/tls-files.ts";
+import { nodeCrypto } from "../../env/tls-modules.ts";
+import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { printDone } from "../output.ts";
+import { CertFolder, dirFlag, peerFlag, readCertificates } from "./cert-folder.ts";
+
+export const certRevokeCommand: Command = {
+  name: "cert revoke",
+  summary: "Add certificates to the revocation list",
+  usage: "[file]...",
+  argumentsMin: 0,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  flags: [dirFlag, peerFlag],
+  details:
+    "Writes ca.crl, and keeps all its entries. Without a file, the list may be empty. Copy the list to the file that\n" +
+    "the setting crl of each server names. A second later the server has closed the connections of these certificates.",
+  examples: ["kvraft cert revoke certs/alice.crt"],
+  async run(context, call) {
+    const folder = new CertFolder(context, call, certRevokeCommand);
+    const name = `${folder.caName}.crl`;
+    const path = `${folder.path}/${name}`;
+    const { revoke } = await import("./authority.ts");
+    await folder.withCa(async (ca) => {
+      const certificates = await Promise.all(
+        call.positionals.map((file) => readIssued(context, file, ca.cert)),
+      );
+      const disk = new BunDisk();
+      // Two commands at the same time would each write a list without the entries of the other.
+      const lock = disk.lock(`${folder.path}/.${name}.lock`);
+      if (lock === undefined)
+        throw new KvraftError(
+          "LOCKED",
+          `Cannot write ${JSON.stringify(path)}: another command writes it; try again`,
+        );
+      try {
+        const before = await context.readFile(path, pemBytesMax);
+        replaceFile(
+          disk,
+          folder.path,
+          name,
+          toUtf8(await revoke(ca, certificates, before && fromUtf8(before))),
+        );
+      } finally {
+        lock.release();
+      }
+    });
+    printDone(context, call.settings, `wrote ${path}`, { files: [path] });
+    return exitStatus.done;
+  },
+};
+
+/** Returns the first certificate of a file. Throws a KvraftError unless the CA has issued it to a server or a client. */
+async function readIssued(context: Context, path: string, ca: string): Promise<string> {
+  const { x509 } = (await readCertificates(context, path))[0]!;
+  if (!x509.ca && x509.verify(nodeCrypto().createPublicKey(ca))) return x509.toString();
+  const why = x509.ca
+    ? "it is a CA; remove it from the servers instead"
+    : "another CA has signed it; check --dir and --peer";
+  throw new KvraftError("CONFIG", `Cannot revoke ${JSON.stringify(path)}: ${why}`);
+}

@@ -1,0 +1,44 @@
+import { isAnyHost, isHost } from "../../lib/address.ts";
+import { isServerName } from "../../lib/server-name.ts";
+import { usageError } from "../args.ts";
+import type { Command } from "../context.ts";
+import { CertFolder, daysFlag, dirFlag, peerFlag } from "./cert-folder.ts";
+
+/** macOS refuses the certificate of a server that is valid for more than 825 days. */
+const daysDefault = 730;
+/** RFC 5280 allows no longer common name. */
+const nameLengthMax = 64;
+
+export const certServerCommand: Command = {
+  name: "cert server",
+  summary: "Issue a certificate for a server",
+  usage: "<host>...",
+  argumentsMin: 1,
+  argumentsMax: Number.POSITIVE_INFINITY,
+  flags: [dirFlag, daysFlag(daysDefault), peerFlag],
+  details:
+    "Give the name of the member, if it has one, and each host name and IP address at which the server is dialled.\n" +
+    "The files are named after the first one: HOST.crt and HOST.key, with --peer HOST.peer.crt and HOST.peer.key.",
+  examples: ["kvraft cert server 127.0.0.1 localhost", "kvraft cert server alpha 10.0.0.1"],
+  async run(context, call) {
+    const hosts = call.positionals;
+    const wrong = hosts.find(
+      (host) => !isServerName(host) && (!isHost(host.replace(/^\*\./, "")) || isAnyHost(host)),
+    );
+    if (wrong !== undefined) {
+      const wanted = "wanted a host name or an IP address that others dial, without a port";
+      throw usageError(
+        `Cannot issue a certificate for ${JSON.stringify(wrong)}: ${wanted}`,
+        certServerCommand,
+      );
+    }
+    const folder = new CertFolder(context, call, certServerCommand);
+    const validity = folder.validity(daysDefault);
+    const { issue } = await import("./authority.ts");
+    const pair = await folder.withCa((ca) => issue(ca, hosts[0]!.slice(0, nameLengthMax), hosts, validity));
+    return folder.writePair(
+      hosts[0]!.replace("*", "wildcard") + (call.flags.has("peer") ? ".peer" : ""),
+      pair,
+    );
+  },
+};

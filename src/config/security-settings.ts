@@ -1,0 +1,86 @@
+import type { ClientTlsConfig, ListedServer, SecurityConfig, TlsConfig } from "./config.ts";
+import { readPath, readWord } from "./scalars.ts";
+import type { Mapping } from "./yaml-mapping.ts";
+
+/** A rotation needs two cluster keys. Each further key costs one HMAC for each stranger that dials. */
+const clusterKeysMax = 4;
+
+/** Reads `tls`, `peerTls` and `clusterKey`. Refuses each combination that looks safe and leaves a way in. */
+export function readSecurity(file: Mapping, servers: readonly ListedServer[] = []): SecurityConfig {
+  const tls = readTls(file.mapping("tls"));
+  const peerTls = readPeerTls(file.mapping("peerTls"));
+  const clusterKey = readClusterKey(file);
+  if (peerTls !== undefined && servers.some(({ peerPort }) => peerPort === undefined))
+    refuse(file.mapping("peerTls"), "cert", "a server without a peerPort", "a peerPort for each of servers");
+  if (tls !== undefined && peerTls === undefined && clusterKey === undefined && servers.length > 1) {
+    const wanted = "one of them, because otherwise a stranger can connect as a member and read everything";
+    refuse(file.mapping("tls"), "cert", "neither peerTls nor clusterKey", wanted);
+  }
+  return { ...(tls && { tls }), ...(peerTls && { peerTls }), ...(clusterKey && { clusterKey }) };
+}
+
+/** Reads `tls` of a client. An empty mapping turns TLS on, with the CAs of the runtime. */
+export function readClientTls(file: Mapping): ClientTlsConfig | undefined {
+  if (!file.has("tls")) return undefined;
+  const from = file.mapping("tls");
+  from.allowOnly(["ca", "cert", "key", "insecureSkipVerify"], { cacert: "ca" });
+  const skip = from.get("insecureSkipVerify");
+  if (skip !== undefined && typeof skip.scalar !== "boolean")
+    refuse(from, "insecureSkipVerify", skip.shown, "true or false");
+  const [ca, cert, key] = ["ca", "cert", "key"].map((name) => optionalPath(from, name));
+  return { ca, cert, key, insecureSkipVerify: skip?.scalar === true };
+}
+
+function readTls(from: Mapping): TlsConfig | undefined {
+  if (!hasAny(from, ["cert", "key", "clientCa", "clientAuth", "crl"], { ca: "clientCa" })) return undefined;
+  const [ca, crl] = [optionalPath(from, "clientCa"), optionalPath(from, "crl")];
+  const words = ["none", "optional", "required"] as const;
+  const clientAuth = readWord(from, "clientAuth", words, ca === undefined ? "none" : "required") ?? "none";
+  if (!from.has("clientCa") && (clientAuth !== "none" || crl !== undefined))
+    refuse(from, "clientCa", "nothing", "the CA of the clients, which clientAuth and crl need");
+  return { cert: requiredPath(from, "cert"), key: requiredPath(from, "key"), ca, crl, clientAuth };
+}
+
+function readPeerTls(from: Mapping): TlsConfig | undefined {
+  if (!hasAny(from, ["cert", "key", "ca", "crl"], { clientCa: "ca" })) return undefined;
+  return {
+    cert: requiredPath(from, "cert"),
+    key: requiredPath(from, "key"),
+    ca: requiredPath(from, "ca"),
+    crl: optionalPath(from, "crl"),
+    clientAuth: "required",
+  };
+}
+
+function readClusterKey(file: Mapping): string[] | undefined {
+  const found = file.get("clusterKey");
+  if (found === undefined) return undefined;
+  if (typeof found.scalar === "string" && !found.scalar.startsWith("["))
+    return [requiredPath(file, "clusterKey")];
+  const wanted = `the path of a file, or a list of 1 to ${clusterKeysMax} paths`;
+  const items = file.list("clusterKey", wanted);
+  if (items === undefined) return [];
+  const paths = items.flatMap(({ scalar }) => (typeof scalar === "string" && scalar !== "" ? scalar : []));
+  if (paths.length !== items.length || paths.length === 0 || paths.length > clusterKeysMax)
+    refuse(file, "clusterKey", "another list", wanted);
+  return paths;
+}
+
+/** Refuses other keys than `keys`, and returns whether one of `keys` is set. */
+function hasAny(from: Mapping, keys: readonly string[], otherNames: Record<string, string>): boolean {
+  from.allowOnly(keys, otherNames);
+  return keys.filter((key) => from.has(key)).length > 0;
+}
+
+function optionalPath(from: Mapping, key: string): string | undefined {
+  return readPath(from, key, "") || undefined;
+}
+
+function requiredPath(from: Mapping, key: string): string {
+  if (!from.has(key)) refuse(from, key, "nothing", "the path of a PEM file");
+  return optionalPath(from, key) ?? "";
+}
+
+function refuse(from: Mapping, key: string, found: string, wanted: string): void {
+  from.problems.add(from.lineOf(key), from.pathOf(key), found, wanted);
+}

@@ -1,0 +1,67 @@
+import type { X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+import type { Certificate, TlsContext } from "./tls.ts";
+
+/** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
+const serverAuth = "1.3.6.1.5.5.7.3.1";
+const clientAuth = "1.3.6.1.5.5.7.3.2";
+
+/** A certificate that the runtime has parsed. */
+export class ParsedCertificate implements Certificate {
+  readonly x509: X509Certificate;
+  /** The context whose handshake has verified the certificate. Undefined for a certificate from a file. */
+  readonly verifiedBy: TlsContext | undefined;
+
+  constructor(x509: X509Certificate, verifiedBy?: TlsContext) {
+    this.x509 = x509;
+    this.verifiedBy = verifiedBy;
+  }
+
+  get name(): string | undefined {
+    // The legacy object has the subject by field. In the text `subject`, another field could imitate a common name.
+    const name: unknown = this.x509.toLegacyObject().subject?.CN;
+    return typeof name === "string" && name !== "" ? name : undefined;
+  }
+
+  get hosts(): readonly string[] {
+    const names = this.x509.subjectAltName?.split(", ") ?? [];
+    return names.flatMap((name) => /^(?:DNS|IP Address):(.*)$/.exec(name)?.[1] ?? []);
+  }
+
+  get notBeforeMs(): number {
+    return Date.parse(this.x509.validFrom);
+  }
+
+  get notAfterMs(): number {
+    return Date.parse(this.x509.validTo);
+  }
+
+  get isForServers(): boolean {
+    return this.hosts.length > 0 && this.#allows(serverAuth);
+  }
+
+  get isForClients(): boolean {
+    return this.#allows(clientAuth);
+  }
+
+  covers(name: string): boolean {
+    try {
+      if (isIP(name) !== 0) return this.x509.checkIP(name) !== undefined;
+      return name === this.name || this.x509.checkHost(name, { subject: "never" }) !== undefined;
+    } catch {
+      return false; // The runtime throws for a malformed name, and a peer chooses the name.
+    }
+  }
+
+  /** A certificate that lists no usages allows all. */
+  #allows(usage: string): boolean {
+    const usages: readonly string[] | undefined = this.x509.keyUsage;
+    return usages?.includes(usage) ?? true;
+  }
+}
+
+/** Returns the PEM blocks with this label, such as `CERTIFICATE`. Returns none if one of them is cut off. */
+export function pemBlocks(text: string, label: string): string[] {
+  const blocks = text.match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, "g")) ?? [];
+  return blocks.length === text.split(`-----BEGIN ${label}-----`).length - 1 ? blocks : [];
+}

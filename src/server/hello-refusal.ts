@@ -1,0 +1,50 @@
+import { parseFindableAddress } from "../lib/address.ts";
+import type { NodeId } from "../raft/types.ts";
+import type { Replica } from "../replica/replica.ts";
+import { type Hello, noId } from "../rpc/hello.ts";
+import type { Greeting } from "../rpc/listener.ts";
+
+/**
+ * Returns why this server refuses a hello. Returns undefined when nothing is wrong with the hello. The main rules are:
+ *
+ * - A client must not name another cluster than the one of this server.
+ * - A peer must name this cluster, support its level (which commands and formats it may use), and not be a removed node.
+ * - A hello for forming a cluster (purpose `form`) may name any cluster. Only the number of such connections is limited.
+ */
+export function refusalOf(hello: Hello, replica: Replica | undefined): Greeting["refusal"] {
+  const own = replica?.identity.clusterId ?? noId;
+  const isForeign = hello.clusterId !== noId && hello.clusterId !== own;
+  if ((hello.role === "client") !== (hello.purpose === "client"))
+    return { code: "role", text: `A ${hello.role} does not connect for ${hello.purpose}` };
+  if (hello.purpose === "form") return undefined;
+  if (own !== noId && isForeign)
+    return { code: "cluster", text: `This is cluster ${own}, not ${hello.clusterId}; check the addresses` };
+  if (hello.role === "client" || hello.purpose === "join") return undefined;
+  if (replica === undefined)
+    return { code: "state", text: "This server is still waiting for the others to form the cluster" };
+  for (const address of [hello.address, hello.clientAddress])
+    if (address !== undefined && parseFindableAddress(address) === undefined)
+      return {
+        code: "node",
+        text: `Other nodes cannot find node ${hello.nodeId} at ${address}; set its ip`,
+      };
+  if (hello.nodeId === replica.identity.nodeId)
+    return {
+      code: "node",
+      text: `This is node ${hello.nodeId} itself; another member is listed at its address`,
+    };
+  if (replica.members.isRemoved(hello.nodeId))
+    return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
+  if (hello.clusterId !== own || !replica.isWelcome(hello.nodeId))
+    return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
+  if (hello.to !== undefined && hello.to !== replica.identity.nodeId)
+    return { code: "node", text: `This is node ${replica.identity.nodeId}, not ${hello.to}` };
+  if (hello.start === undefined)
+    return { code: "version", text: "A member says when its process was started; upgrade it" };
+  const { level } = replica.machine;
+  if ((hello.level ?? 1) < level) {
+    const text = `Cluster ${own} has level ${level}, and node ${hello.nodeId} supports less; upgrade that server`;
+    return { code: "level", text };
+  }
+  return replica.boots.refusalOf(hello.nodeId as NodeId, hello.start.boot.id);
+}

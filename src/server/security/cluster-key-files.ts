@@ -1,0 +1,64 @@
+import { HmacKey } from "../../env/hmac-key.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { type ClusterKeys, nonceBytes } from "../../rpc/key-proof.ts";
+
+/** Returns the content of a file, or undefined if there is no such file. Throws if it cannot be read or is too long. */
+export type ReadFile = (path: string, bytesMax: number) => Bytes | undefined;
+
+const keyBytesMin = 32;
+/** A longer file is most likely not meant as a key. */
+const keyBytesMax = 64 * 1024;
+
+/** The keys of the setting `clusterKey`. */
+export class ClusterKeyFiles implements ClusterKeys {
+  all: readonly HmacKey[] = [];
+  /** The files that the next `reload` reads. */
+  paths: readonly string[];
+  readonly #readFile: ReadFile;
+  readonly #random32: () => number;
+
+  /** Throws a KvraftError (CONFIG) if a file cannot be used. */
+  constructor(paths: readonly string[], readFile: ReadFile, random32: () => number) {
+    this.paths = paths;
+    this.#readFile = readFile;
+    this.#random32 = random32;
+    this.reload();
+  }
+
+  newNonce(): Bytes {
+    return new Uint8Array(Uint32Array.from({ length: nonceBytes / 4 }, this.#random32).buffer);
+  }
+
+  /**
+   * Reads the files again, and returns whether the keys have changed. A key that stays keeps its object. Throws like the
+   * constructor, and then changes nothing.
+   */
+  reload(): boolean {
+    const before = this.all;
+    const after: HmacKey[] = [];
+    for (const secret of this.paths.map((path) => this.#read(path)))
+      after.push([...before, ...after].find((key) => key.hasSecret(secret)) ?? new HmacKey(secret));
+    this.all = after;
+    return after.length !== before.length || after.some((key, at) => key !== before[at]);
+  }
+
+  #read(path: string): Bytes {
+    // An operator may have written the key itself where its path belongs. The message must not show it.
+    const shown = /^[\da-f]{32,}$|^[\w+/]{40,}=+$/i.test(path) ? "" : ` ${JSON.stringify(path)}`;
+    const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
+    const advice = 'make one with "kvraft cert key", and copy it to all members';
+    let content: Bytes | undefined;
+    try {
+      content = this.#readFile(path, keyBytesMax);
+    } catch (error) {
+      throw unusable(messageOf(error));
+    }
+    if (content === undefined) throw unusable(`there is no such file; ${advice}`);
+    if (content.length < keyBytesMin)
+      throw unusable(`found ${content.length} bytes, wanted at least ${keyBytesMin}; ${advice}`);
+    // Editors and secret stores add or drop a line end.
+    const length = content.findLastIndex((byte) => byte !== 0x0a && byte !== 0x0d) + 1;
+    return content.subarray(0, Math.max(length, keyBytesMin));
+  }
+}

@@ -1,0 +1,34 @@
+import { statusNumber } from "../../kv/result-status.ts";
+import type { Connection } from "../../rpc/connection.ts";
+import { type Frame, frameKind } from "../../rpc/frame.ts";
+import { decodeJoin } from "../../rpc/member-messages.ts";
+import { encodeRefusal } from "../../rpc/reply.ts";
+import { decodeRequestHead } from "../../rpc/request.ts";
+import type { ConnectionInfo } from "../../service/connection-info.ts";
+import type { ServerSecurity } from "./server-security.ts";
+
+/**
+ * Refuses a request to join if its sender lacks the credentials for it, and returns whether it did. A join adds a learner,
+ * which gets all data, or moves a member. Throws DecodeError if a peer's request cannot be read.
+ */
+export function refusesJoin(
+  security: ServerSecurity,
+  connection: Connection<ConnectionInfo>,
+  frame: Frame,
+): boolean {
+  if (security.tls === undefined && !security.authenticatesPeers) return false;
+  let text: string | undefined = "only a server with the clusterKey or the peerTls of the members may join";
+  if (security.authenticatesPeers && connection.hello?.role === "peer") {
+    const reader = frame.reader();
+    decodeRequestHead(reader);
+    const { nodeId, ...profile } = decodeJoin(reader);
+    text = security.problemOfClaim(connection, nodeId, profile);
+  }
+  if (text === undefined) return false;
+  const body = connection.begin(frameKind.reply, frame.method, frame.requestId);
+  if (body === undefined) return true;
+  encodeRefusal(body, statusNumber("ErrMembers"), { retryable: false, wasProposed: false, leader: "", text });
+  connection.end();
+  connection.flush();
+  return true;
+}

@@ -1,0 +1,237 @@
+import type { LogLevel, SecurityConfig, ServerConfig } from "../../config/config.ts";
+import type { Timer } from "../../env/clock.ts";
+import type { Env } from "../../env/env.ts";
+import { readGivenFile } from "../../env/read-given-file.ts";
+import type { Certificate } from "../../env/tls.ts";
+import { TlsFiles } from "../../env/tls-files.ts";
+import { KvraftError } from "../../lib/error.ts";
+import type { Member } from "../../replica/members/members.ts";
+import type { Profile } from "../../replica/members/profile.ts";
+import type { Connection } from "../../rpc/connection.ts";
+import { type DialCredentials, withCredentials } from "../../rpc/dial-credentials.ts";
+import type { Hello, HelloRole } from "../../rpc/hello.ts";
+import type { PortSecurity } from "../../rpc/port-guard.ts";
+import type { ConnectionInfo } from "../../service/connection-info.ts";
+import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
+import { problemOfName } from "./member-names.ts";
+
+/** Milliseconds between two checks whether a certificate or a key has changed. */
+const reloadEveryMs = 1000;
+/** A server warns at its start about a certificate that expires within this many milliseconds: 30 days. */
+const expiresSoonMs = 30 * 24 * 3_600_000;
+
+type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate">;
+type Use = "tls" | "peerTls" | "clientCa" | "peerCa";
+
+/** The running server, as far as its security needs it. */
+export interface Guarded {
+  members(): readonly Member[];
+  each(role: HelloRole, visit: (connection: Connection<ConnectionInfo>) => void): void;
+}
+
+/** The certificates and cluster keys of a server. Reloads them, and closes connections that they do not allow any more. */
+export class ServerSecurity {
+  /** The TLS of every listener for clients. Undefined without the setting `tls`. */
+  readonly tls: TlsFiles | undefined;
+  /** Whether a peer has to prove that it is one. */
+  readonly authenticatesPeers: boolean;
+  /** The given `Env`, with a network whose dials use this server's credentials as a peer. */
+  readonly env: Env;
+  readonly #peerTls: TlsFiles | undefined;
+  readonly #keys: ClusterKeyFiles | undefined;
+  readonly #log: (level: LogLevel, line: string) => void;
+  /** The connections that this server has dialled, each with the id of the node that answered. */
+  readonly #dialled = new Map<Link, string>();
+  /** For each setting whose files cannot be used at present: the problem, and in how many checks in a row it was found. */
+  readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
+  #server: Guarded | undefined;
+  #timer: Timer | undefined;
+
+  /** Reads all files. Throws a KvraftError (CONFIG) if one cannot be used. */
+  constructor(
+    env: Env,
+    config: ServerConfig,
+    log: (level: LogLevel, line: string) => void,
+    readFile: ReadFile = readGivenFile,
+  ) {
+    const { tls, peerTls, clusterKey, servers, me } = config;
+    const { host, name } = servers[me]!;
+    const names = name === undefined ? [host] : [name, host];
+    const problemOf = (own: Certificate) => problemOfOwn(own, env.clock.wallMs());
+    this.#log = log;
+    this.tls = tls && new TlsFiles(tls, problemOf);
+    const files = peerTls && new TlsFiles(peerTls, (own) => problemOf(own) ?? problemAsPeer(own, names));
+    this.#peerTls = files;
+    this.#keys = clusterKey && new ClusterKeyFiles(clusterKey, readFile, () => env.random32());
+    this.authenticatesPeers = peerTls !== undefined || clusterKey !== undefined;
+    const credentials: DialCredentials = {
+      tls: files && (() => files.context),
+      keys: this.#keys,
+      check: (connection, { nodeId }) => {
+        this.#dialled.set(connection, nodeId);
+        return this.#problemOfPeer(connection, nodeId);
+      },
+    };
+    const net = { ...withCredentials(env.net, credentials), listen: env.net.listen.bind(env.net) };
+    this.env = this.authenticatesPeers ? { ...env, net } : env;
+    this.#warn(host, servers.length);
+  }
+
+  /** Begins to watch the files. */
+  start(server: Guarded): void {
+    this.#server = server;
+    if (this.tls !== undefined || this.authenticatesPeers) this.#reloadLater();
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+  }
+
+  /** Returns what a port for these roles demands. */
+  ofPort(roles: readonly HelloRole[]): PortSecurity {
+    const role = roles.includes("client") ? "client" : "peer";
+    const files = role === "client" ? this.tls : this.#peerTls;
+    return { tls: files && { files, role }, keys: this.#keys };
+  }
+
+  /** Returns why a connection that has passed its `PortGuard` may not say this hello, or undefined. */
+  problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
+    if (role === "client") return problemOfTrust(this.tls, connection);
+    if (this.tls !== undefined && !this.authenticatesPeers)
+      return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
+    return this.#problemOfPeer(connection, nodeId);
+  }
+
+  /**
+   * Returns why a peer may not ask that node `nodeId` gets this profile, or undefined. A member that changes its name needs
+   * a certificate with both names.
+   */
+  problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
+    const certificate = this.#peerTls && connection.socket.certificate;
+    return this.#problemOfPeer(connection, nodeId) ?? (certificate && problemOfName(certificate, profile));
+  }
+
+  /** Reads all files now, from the paths in `config`. Files that cannot be used are logged, and the old content stays. */
+  reload({ tls, peerTls, clusterKey }: SecurityConfig): void {
+    if (this.tls !== undefined && tls !== undefined) this.tls.sources = tls;
+    if (this.#peerTls !== undefined && peerTls !== undefined) this.#peerTls.sources = peerTls;
+    if (this.#keys !== undefined && clusterKey !== undefined) this.#keys.paths = clusterKey;
+    this.#reload(true);
+  }
+
+  /** Closes each connection with a peer that would be refused now. Call this when the members have changed. */
+  recheckPeers(): void {
+    if (!this.authenticatesPeers) return;
+    for (const [link, nodeId] of this.#dialled) this.#drop(link, this.#problemOfPeer(link, nodeId));
+    this.#server?.each("peer", (link) => this.#drop(link, this.problemOf(link, link.hello!)));
+  }
+
+  /** Returns when the certificates expire. Of several CAs in one file, the first to expire counts. */
+  expiries(): { readonly use: Use; readonly notAfterMs: number }[] {
+    const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
+    const of = (use: Use, certificates: readonly (Certificate | undefined)[] = []) => {
+      const times = certificates.flatMap((certificate) => certificate?.notAfterMs ?? []);
+      return times.length === 0 ? [] : [{ use, notAfterMs: Math.min(...times) }];
+    };
+    return [
+      ...of("tls", [clients?.own]),
+      ...of("clientCa", clients?.authorities),
+      ...of("peerTls", [peers?.own]),
+      ...of("peerCa", peers?.authorities),
+    ];
+  }
+
+  #problemOfPeer(link: Link, nodeId: string): string | undefined {
+    if (this.#keys?.all.every((key) => key !== link.key)) return "its cluster key is not listed any more";
+    if (this.#peerTls === undefined) return undefined;
+    const { certificate } = link.socket;
+    if (certificate?.isForServers !== true) return "the certificate is not that of a server";
+    const member = this.#server?.members().find((each) => each.nodeId === nodeId);
+    return problemOfTrust(this.#peerTls, link) ?? (member && problemOfName(certificate, member));
+  }
+
+  #reloadLater(): void {
+    this.#timer = this.env.clock.after(reloadEveryMs, () => {
+      this.#reloadLater();
+      for (const link of this.#dialled.keys()) if (!link.isOpen) this.#dialled.delete(link);
+      this.#reload(false);
+    });
+  }
+
+  #reload(isAsked: boolean): void {
+    if (this.#hasChanged("tls", this.tls, isAsked))
+      this.#server?.each("client", (link) => this.#drop(link, problemOfTrust(this.tls, link)));
+    if (this.#hasChanged("peerTls", this.#peerTls, isAsked)) this.recheckPeers();
+    if (this.#hasChanged("clusterKey", this.#keys, isAsked)) this.recheckPeers();
+  }
+
+  #hasChanged(setting: string, files: { reload(): boolean } | undefined, isAsked: boolean): boolean {
+    try {
+      const hasChanged = files?.reload() === true;
+      this.#problems.delete(setting);
+      if (hasChanged) this.#log("info", `reloaded the files of ${setting}`);
+      return hasChanged;
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      const before = this.#problems.get(setting);
+      const count = before?.text === error.message ? before.count + 1 : 1;
+      this.#problems.set(setting, { text: error.message, count });
+      // One failed check is no error: it may have come between the copies of a certificate and of its key.
+      if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
+      return false;
+    }
+  }
+
+  #drop(link: Link, text: string | undefined): void {
+    if (text === undefined || !link.isOpen) return;
+    this.#log("warn", `Closed the connection with ${link.remote}: ${text}`);
+    link.terminate({ cause: "refused", text });
+  }
+
+  #warn(host: string, serverCount: number): void {
+    if (this.tls?.context.own?.covers(host) === false)
+      this.#log(
+        "warn",
+        `The certificate of tls is not for ${host}: clients that dial this address refuse it`,
+      );
+    if (this.tls !== undefined && this.#peerTls === undefined && serverCount > 1)
+      this.#log(
+        "warn",
+        "Clients use TLS, but the members send all data to each other unencrypted; set peerTls",
+      );
+    for (const { use, notAfterMs } of this.expiries())
+      if (notAfterMs - this.env.clock.wallMs() < expiresSoonMs)
+        this.#log(
+          "warn",
+          `A certificate of ${use} is valid only until ${timeOf(notAfterMs)}; issue a new one`,
+        );
+  }
+}
+
+function problemOfTrust(files: TlsFiles | undefined, { socket: { certificate } }: Link): string | undefined {
+  if (certificate === undefined)
+    return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
+  return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
+}
+
+function problemOfOwn(
+  { notBeforeMs, notAfterMs, isForServers }: Certificate,
+  nowMs: number,
+): string | undefined {
+  if (nowMs > notAfterMs) return `it has expired at ${timeOf(notAfterMs)}; issue a new one`;
+  if (nowMs < notBeforeMs)
+    return `it is not valid before ${timeOf(notBeforeMs)}; check the clock of this machine`;
+  if (isForServers) return undefined;
+  return 'it is for a client, or names no host (subjectAltName); make one with "kvraft cert server"';
+}
+
+function problemAsPeer(own: Certificate, names: readonly string[]): string | undefined {
+  const advice = `make one with "kvraft cert server ${names.join(" ")}"`;
+  if (!own.isForClients) return `members dial each other, and it lacks the usage clientAuth; ${advice}`;
+  const missing = names.find((name) => !own.covers(name));
+  return missing && `it is for ${own.hosts.join(", ")}, not for ${missing}; ${advice}`;
+}
+
+function timeOf(ms: number): string {
+  return new Date(ms).toISOString();
+}
