@@ -137,6 +137,9 @@ test("a follower whose log or store hangs delays no client, and stops when it is
   hanging.heal(one);
   hanging.hang(two, "store");
   await until("a store that hangs", () => cluster.logOf(two).includes("The store has done nothing"));
+  await until("the stall in the status", async () =>
+    /The store has done nothing for \d+ ms/.test(String((await cluster.status())[two]!.problems)),
+  );
   expect(writes.slowest()).toBeLessThan(boundMs);
   await writes.stop();
   const beganMs = performance.now();

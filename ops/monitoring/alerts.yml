@@ -1,0 +1,184 @@
+# Alert rules for Prometheus. Give each cluster its own job, with "kvraft" in its name. See docs/monitoring.md.
+groups:
+  - name: kvraft
+    rules:
+      - alert: KvraftMemberDown
+        expr: up{job=~".*kvraft.*"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer Prometheus."
+          description: "Start the server again, or replace the member."
+
+      - alert: KvraftMemberUnreachable
+        expr: kvraft_peer_connected == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the member at {{ $labels.address }}."
+          description: "Check that server, and the network between the two."
+
+      - alert: KvraftInsufficientMembers
+        expr: >-
+          sum by (job) (kvraft_is_voter) <= max by (job) (kvraft_members{role="voter"}) / 2
+          or sum by (job) (up{job=~".*kvraft.*"}) == 0
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "No majority of the voters of {{ $labels.job }} is up."
+          description: "The cluster takes no writes. Start the missing servers."
+
+      - alert: KvraftNoLeader
+        expr: kvraft_has_leader == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader."
+          description: "Run kvraft status to see which members answer."
+
+      - alert: KvraftNotReady
+        expr: kvraft_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready."
+          description: "/readyz?verbose tells the reason."
+
+      - alert: KvraftFrequentLeaderChanges
+        expr: max by (job) (increase(kvraft_leader_changes_total[15m])) >= 4
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has had 4 or more leaders in 15 minutes."
+          description: "Look for stalls and slow round trips, or raise the election timeouts."
+
+      - alert: KvraftFailedRequests
+        expr: >-
+          sum by (job, instance) (rate(kvraft_proposals_failed_total[5m]) + rate(kvraft_reads_failed_total[5m]))
+          / sum by (job, instance) (rate(kvraft_request_duration_seconds_count[5m])) > 0.01
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
+          description: "kvraft_requests_refused_total tells the statuses."
+
+      - alert: KvraftManyFailedRequests
+        expr: >-
+          sum by (job, instance) (rate(kvraft_proposals_failed_total[5m]) + rate(kvraft_reads_failed_total[5m]))
+          / sum by (job, instance) (rate(kvraft_request_duration_seconds_count[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.instance }} fail."
+          description: "kvraft_requests_refused_total tells the statuses."
+
+      - alert: KvraftSlowRequests
+        expr: histogram_quantile(0.99, sum by (job, instance, kind, le) (rate(kvraft_request_duration_seconds_bucket[5m]))) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of {{ $labels.kind }} requests to {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "The log tells the stages of requests above the setting slowRequest."
+
+      - alert: KvraftSlowPeer
+        expr: histogram_quantile(0.99, sum by (job, instance, address, le) (rate(kvraft_peer_round_trip_seconds_bucket[5m]))) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of round trips from {{ $labels.instance }} to {{ $labels.address }} is {{ $value | humanizeDuration }}."
+          description: "Check the network, and the load of both machines."
+
+      - alert: KvraftFailedProposals
+        expr: rate(kvraft_proposals_failed_total[15m]) > 5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5 writes a second fail on {{ $labels.instance }}."
+          description: "The cluster is overloaded, or keeps losing its leader."
+
+      - alert: KvraftSlowLogSync
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "Give the data folder a faster disk, or a disk of its own."
+
+      - alert: KvraftVerySlowLogSync
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_log_sync_duration_seconds_bucket[5m]))) > 1
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "The p99 of log syncs on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "Check whether the disk is failing."
+
+      - alert: KvraftSlowCommits
+        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(kvraft_commit_duration_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 of commits on {{ $labels.instance }} is {{ $value | humanizeDuration }}."
+          description: "Check the disks of the followers, and the round trips to them."
+
+      - alert: KvraftStall
+        expr: increase(kvraft_stalled_seconds_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.part }} of {{ $labels.instance }} has stalled for {{ $value | humanizeDuration }}."
+          description: "Check the disk for log and store, and processor and swap for the loop."
+
+      - alert: KvraftQuotaNearlyFull
+        expr: kvraft_data_bytes / (kvraft_quota_bytes > 0) > 0.95
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota."
+          description: "Delete keys, or raise limits.quotaBytes."
+
+      - alert: KvraftQuotaExceeded
+        expr: kvraft_quota_exceeded == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is over its quota, and refuses writes if it leads."
+          description: "Delete keys, or raise limits.quotaBytes."
+
+      - alert: KvraftFastGrowth
+        expr: predict_linear(kvraft_data_bytes[4h], 4 * 3600) > (kvraft_quota_bytes > 0)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will reach its quota within 4 hours."
+          description: "Find the client that writes so much, or raise limits.quotaBytes."
+
+      - alert: KvraftMuchGarbage
+        expr: kvraft_store_live_bytes / (kvraft_store_bytes > 100 * 1024 * 1024) < 0.5
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Only {{ $value | humanizePercentage }} of the store of {{ $labels.instance }} is live data."
+          description: "The merges do not keep up with the writes. Check the disk."
+
+      - alert: KvraftFewDescriptors
+        expr: kvraft_process_open_fds / kvraft_process_max_fds > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
+          description: "Raise the limit of open files, or find the client that leaks connections."
+
+      - alert: KvraftClockOffset
+        expr: abs(kvraft_clock_offset_seconds) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} is off by {{ $value | humanizeDuration }}."
+          description: "Check the time service of the machine."
+
+      - alert: KvraftCertificateExpires
+        expr: kvraft_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate {{ $labels.use }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Replace the file, and send SIGHUP to the server."
