@@ -12,7 +12,7 @@ TEST := $(BUN) test --timeout 120000
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-locks bench-operations clean
+.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-operations clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -106,6 +106,9 @@ bench-leases: dist/kvraft ## Many leases, and many keys that expire at once: LEA
 
 bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS=5, ONLY=idle,busy,unread, CLIENTS=10,100
 	@$(BUN) test/bench/watch.ts
+
+bench-scrapes: dist/kvraft ## The processor time of a scrape of /metrics
+	$(BUN) test/bench/scrapes.ts
 
 bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
 	@$(BUN) test/bench/locks.ts

@@ -20,19 +20,24 @@ export interface QuotaOptions {
 const tightPart = 0.75;
 /** Milliseconds between two attempts to free space. Each one may write a small run. */
 const freeEveryMs = 1_000;
+/** A flush or a merge can pass the quota for a moment. That must not cost the history, so this many ms have to pass. */
+const staysExceededMs = 2_000;
 
 /**
  * Compares the size of log and store with `limits.quotaBytes`, and frees space when it gets short. The result is no part of
  * the replicated state: the leader refuses writes before it proposes them, and every member applies all that is committed.
  */
 export class Quota {
-  /** While this is true, a leader refuses writes that need space, and keeps as little history as it may. */
+  /** While this is true, a leader refuses writes that need space. */
   isExceeded = false;
+  /** Whether a shorter log has not helped. A leader then keeps as little history as it may. */
+  staysExceeded = false;
   /** While this is true, the log keeps no entries for followers that are behind. */
   isTight = false;
   /** Says that the quota is exceeded, and what helps. Empty while the folder is within its quota. */
   problem = "";
   readonly #options: QuotaOptions;
+  #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /** The history floor for which the last merge was planned. */
   #mergedFloor = 0;
@@ -55,14 +60,19 @@ export class Quota {
   /** Called several times a second. */
   check(): void {
     const { bytesMax, isExceeded: wasExceeded } = this;
-    const usedBytes = bytesMax === 0 ? 0 : this.usedBytes;
-    this.isTight = usedBytes > tightPart * bytesMax;
-    this.isExceeded = usedBytes > bytesMax;
+    if (bytesMax === 0 && !this.isTight) return;
+    const { clock, store, log } = this.#options;
+    const { usedBytes } = this;
+    // The memtables will need room on the disk before the log can drop their entries.
+    const { memtableBytes, sealedBytes } = store.state;
+    this.isTight = bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > tightPart * bytesMax;
+    this.isExceeded = bytesMax > 0 && usedBytes > bytesMax;
+    if (!wasExceeded) this.#exceededAtMs = clock.monotonicMs();
+    this.staysExceeded = this.isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
     this.problem = this.isExceeded
       ? `The data folder holds ${(Math.ceil((10 * usedBytes) / 2 ** 20) / 10).toFixed(1)}MiB, and its quota is ` +
         `${formatSize(bytesMax)}; delete keys, or raise limits.quotaBytes on the servers`
       : "";
-    const { log } = this.#options;
     if (this.isExceeded && !wasExceeded)
       log("warn", `${this.problem}. As the leader, this node refuses writes that need space`);
     if (wasExceeded && !this.isExceeded) log("info", "The data folder is within its quota again");
@@ -76,7 +86,7 @@ export class Quota {
     this.#freedAtMs = nowMs;
     // The log can drop a segment only after the store has flushed its entries.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
-    if (!this.isExceeded || store.isCompacting) return;
+    if (!this.staysExceeded || store.isCompacting) return;
     // The store's own merges follow an estimate, which can miss a few large values. A merge of all runs misses nothing.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;

@@ -1,3 +1,7 @@
+import { RawClient } from "../service/raw-client.ts";
+import { needsSpace } from "../../src/service/needs-space.ts";
+import { nobody } from "../../src/kv/command-head.ts";
+import type { Operation } from "../../src/kv/transaction/transaction.ts";
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../src/config/config.ts";
 import { parseServerConfig } from "../../src/config/server-config.ts";
@@ -8,8 +12,8 @@ const limits = { quotaBytes: 256 * 1024, segmentBytes: 32 * 1024 };
 const history = { ...defaultHistory, leastMs: 600 };
 const refusal = { outcome: "refused", code: "ErrQuota" };
 
-/** Returns a cluster whose store alone is over the quota, with the keys k0 to k29. */
-async function fullCluster(count: number) {
+/** Returns a cluster that has got its quota after the keys k0 to k29, with 300 kB of values. */
+async function fullCluster(count: number, firstQuotaBytes = limits.quotaBytes) {
   const world = new World(count, 1, { ...limits, quotaBytes: 0 });
   for (const machine of world.machines) machine.start({ history });
   const client = world.client();
@@ -24,7 +28,8 @@ async function fullCluster(count: number) {
     for (const { server, config } of world.machines)
       server!.reload({ history, limits: { ...config.limits, quotaBytes } });
   };
-  setQuota(limits.quotaBytes);
+  await world.run(history.leastMs);
+  setQuota(firstQuotaBytes);
   await world.run(3000);
   const errorOf = (call: Promise<unknown>) =>
     world.wait(
@@ -51,6 +56,10 @@ test("beyond the quota writes are refused, reads and deletes pass, and all membe
   expect((await world.wait(client.status()))[0]!.problems).toEqual([expect.stringMatching(text)]);
   expect(isReady(leader)).toBe(true);
 
+  const older = new RawClient(world, leader, 3).put("new", "v");
+  await world.until(() => older.status !== undefined, "the older client has its reply");
+  expect(older.status).toBe("ErrTooLarge");
+
   // A delete also passes behind a refused write of the same session.
   const [refused] = await world.wait(Promise.allSettled([client.put("new", "v"), client.delete("k0")]));
   expect(refused).toMatchObject({ reason: refusal });
@@ -65,7 +74,7 @@ test("beyond the quota writes are refused, reads and deletes pass, and all membe
 test("a full node does not merge again and again, still refuses after a restart, and takes a higher quota at once", async () => {
   const { world, client, setQuota, errorOf } = await fullCluster(1);
   const machine = world.leader!;
-  await world.run(2000);
+  await world.run(4000);
   const work = () => [metric(machine, "store_merges_total"), metric(machine, "store_flushes_total")];
   const before = work();
   await world.run(3000);
@@ -77,6 +86,22 @@ test("a full node does not merge again and again, still refuses after a restart,
   setQuota(4 * limits.quotaBytes);
   await world.run(60);
   await world.wait(client.put("new", "v"));
+});
+
+test("a quota that a shorter log can meet costs no history", async () => {
+  const { world, client } = await fullCluster(1, 400 * 1024);
+  expect(world.leader!.lines).toContain("The data folder is within its quota again");
+  expect(await world.wait(client.getRecord("k0", { revision: 2 }))).toBeDefined();
+});
+
+test("a put cannot hide from the quota in an inner branch of a transaction", () => {
+  const around = (operation: Operation) => ({
+    type: "transaction" as const,
+    transaction: { continuesAfterFailure: false, comparisons: [], ifTrue: [], ifFalse: [operation] },
+  });
+  const fields = { key: Uint8Array.of(1), value: Uint8Array.of(2), returnsPrevious: false };
+  const needs = (type: "put" | "delete") => needsSpace({ ...nobody, timeMs: 0, session: undefined, ...around(around({ type, ...fields })) });
+  expect([needs("put"), needs("delete")]).toEqual([true, false]);
 });
 
 test("a quota that the log alone could fill is no valid setting", () => {

@@ -16,7 +16,7 @@ export interface HistoryCompactionOptions {
   /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
   readonly history: History;
   /** Beyond the quota, `history.revisions` counts as 0. Otherwise a deleted value would keep its space for long. */
-  readonly quota?: { readonly isExceeded: boolean };
+  readonly quota?: { readonly staysExceeded: boolean };
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
   readonly driver: Pick<Driver, "isReady" | "start" | "sealUpTo" | "applied">;
@@ -134,7 +134,7 @@ export class HistoryCompaction {
     const { revisions, ageMs, bytes, leastMs } = history;
     const nowMs = time.leaseMs;
     const unneeded = Math.max(
-      machine.revision - (this.#options.quota?.isExceeded ? 0 : revisions),
+      machine.revision - (this.#options.quota?.staysExceeded ? 0 : revisions),
       machine.revisionAt(nowMs - ageMs),
       machine.revisionBeforeBytes(bytes),
     );
