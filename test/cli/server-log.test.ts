@@ -44,6 +44,15 @@ test("a flood of ever new kinds is bounded, hides no error, and is counted when 
   expect(JSON.parse(lines[221]!).more).toBe(5000 - 221);
 });
 
+test.each([0, 30])("the fatal error is the last line after %d warnings", (count) => {
+  const { lines, log, serverLog } = scene();
+  for (let at = 0; at < count; at++) log("warn", "slow");
+  log("error", "The disk is full");
+  serverLog.closeWith("The disk is full");
+  expect(lines.at(-1)).toEndWith("error The disk is full\n");
+  expect(lines.at(-2)).not.toBe(lines.at(-1));
+});
+
 test("refused connections that were not logged are counted", () => {
   const { clock, lines } = scene();
   const log = new RateLimitedLog(clock, (line) => lines.push(line));

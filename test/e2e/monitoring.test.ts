@@ -1,6 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { kvraft } from "./binary.ts";
 import { sampleIn } from "../server/scrape.ts";
+import { kvraft } from "./binary.ts";
 import { monitoredCluster } from "./monitored-cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { until } from "./wait.ts";
@@ -15,7 +15,9 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
   await cluster.awaitLeader();
   const scrape = async (index: number) => (await monitored.ask(index, "/metrics")).body;
   const shows = (name: string, value: string) =>
-    until(`${name} ${value}`, async () => new RegExp(`${name}\\S+"${cluster.address(1)}"} ${value}`).test(await scrape(0)));
+    until(`${name} ${value}`, async () =>
+      new RegExp(`${name}\\S+"${cluster.address(1)}"} ${value}`).test(await scrape(0)),
+    );
   await shows("peer_round_trip_seconds_count", "[1-9]");
   await shows("peer_connected", "1");
   const body = await scrape(1);
@@ -29,7 +31,11 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
   cluster.resume(1);
   expect(sampleIn(await scrape(1), 'stalled_seconds_total{part="loop"}')).toBeGreaterThan(1);
   await cluster.stop(1);
-  const entries = cluster.logOf(1).trimEnd().split("\n").map((line) => JSON.parse(line));
+  const entries = cluster
+    .logOf(1)
+    .trimEnd()
+    .split("\n")
+    .map((line) => JSON.parse(line));
   expect(entries.filter(({ level }) => level !== "warn")).toEqual([]);
   expect(entries.some(({ message }) => /^The event loop stood still for \d+ ms/.test(message))).toBe(true);
 }, 60_000);
@@ -38,5 +44,8 @@ test("a wrong flag of the log is one line in the format that was asked for", asy
   const env = { KVRAFT_ME: "0", KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 1}]" };
   const { code, stderr } = await kvraft(["server", "--log-format", "json", "--log-level", "loud"], { env });
   expect(code).toBe(2);
-  expect(JSON.parse(stderr)).toMatchObject({ level: "error", message: expect.stringMatching(/^--log-level: .*"loud"/) });
+  expect(JSON.parse(stderr)).toMatchObject({
+    level: "error",
+    message: expect.stringMatching(/^--log-level: .*"loud"/),
+  });
 });

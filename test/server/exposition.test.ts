@@ -19,7 +19,8 @@ test.each([
 
 test("the two formats name a counter's family differently, and escape labels", () => {
   const [text, open] = [new Exposition(), new Exposition(openMetrics)];
-  for (const out of [text, open]) out.counter("a_total", "Help.", by("b", { '"\\\n': 2, unknown: undefined }));
+  for (const out of [text, open])
+    out.counter("a_total", "Help.", by("b", { '"\\\n': 2, unknown: undefined }));
   const sample = 'kvraft_a_total{b="\\"\\\\\\n"} 2\n';
   expect(text.body).toBe(`# HELP kvraft_a_total Help.\n# TYPE kvraft_a_total counter\n${sample}`);
   expect(open.body).toBe(`# HELP kvraft_a Help.\n# TYPE kvraft_a counter\n${sample}# EOF\n`);
@@ -40,10 +41,16 @@ test("every metric in the dashboard, the alert rules and the manual exists, and 
   world.start();
   await world.until(() => world.machines.every(isReady), "it is ready");
   const { body } = world.leader!.server!.monitor.scrape(openMetrics);
-  const suffixes: Record<string, string[]> = { gauge: [""], counter: ["_total"], histogram: ["", "_bucket", "_sum", "_count"] };
+  const suffixes: Record<string, string[]> = {
+    gauge: [""],
+    counter: ["_total"],
+    histogram: ["", "_bucket", "_sum", "_count"],
+  };
   const families = [...body.matchAll(/^# TYPE (\S+) (\S+)$/gm)];
   expect(new Set(families.map(([, name]) => name)).size).toBe(families.length);
-  const names = new Set(families.flatMap(([, name, type]) => suffixes[type!]!.map((suffix) => name + suffix)));
+  const names = new Set(
+    families.flatMap(([, name, type]) => suffixes[type!]!.map((suffix) => name + suffix)),
+  );
   for (const path of ["ops/monitoring/dashboard.json", "ops/monitoring/alerts.yml", "docs/monitoring.md"]) {
     const named = (await Bun.file(path).text()).match(/\bkvraft_\w+/g)!;
     expect(named.length).toBeGreaterThan(20);

@@ -1,10 +1,10 @@
-import { RawClient } from "../service/raw-client.ts";
-import { needsSpace } from "../../src/service/needs-space.ts";
-import { nobody } from "../../src/kv/command-head.ts";
-import type { Operation } from "../../src/kv/transaction/transaction.ts";
 import { expect, test } from "bun:test";
 import { defaultHistory } from "../../src/config/config.ts";
 import { parseServerConfig } from "../../src/config/server-config.ts";
+import { nobody } from "../../src/kv/command-head.ts";
+import type { Operation } from "../../src/kv/transaction/transaction.ts";
+import { needsSpace } from "../../src/service/needs-space.ts";
+import { RawClient } from "../service/raw-client.ts";
 import { isReady, metric } from "./scrape.ts";
 import { World } from "./world.ts";
 
@@ -100,7 +100,8 @@ test("a put cannot hide from the quota in an inner branch of a transaction", () 
     transaction: { continuesAfterFailure: false, comparisons: [], ifTrue: [], ifFalse: [operation] },
   });
   const fields = { key: Uint8Array.of(1), value: Uint8Array.of(2), returnsPrevious: false };
-  const needs = (type: "put" | "delete") => needsSpace({ ...nobody, timeMs: 0, session: undefined, ...around(around({ type, ...fields })) });
+  const needs = (type: "put" | "delete") =>
+    needsSpace({ ...nobody, timeMs: 0, session: undefined, ...around(around({ type, ...fields })) });
   expect([needs("put"), needs("delete")]).toEqual([true, false]);
 });
 

@@ -35,6 +35,7 @@ export class ServerLog {
   readonly #kinds = new Map<string, Kind>();
   #windowEnd: Timer | undefined;
   #isClosed = false;
+  #lastMessage = "";
 
   constructor(output: Pick<Output, "write">, clock: Clock) {
     this.#output = output;
@@ -59,6 +60,12 @@ export class ServerLog {
     this.#endWindow();
   }
 
+  /** Closes the log with an error as its last line, where people look for it. Does not write the line twice in a row. */
+  closeWith(error: string): void {
+    this.close();
+    if (this.#lastMessage !== error) this.log("error", error);
+  }
+
   #endWindow(): void {
     this.#windowEnd?.cancel();
     this.#windowEnd = undefined;
@@ -68,6 +75,7 @@ export class ServerLog {
   }
 
   #write(level: LogLevel, message: string, more: number): void {
+    this.#lastMessage = message;
     const time = new Date(this.#clock.wallMs()).toISOString();
     if (this.logFormat === "json") {
       this.#output.write(`${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);

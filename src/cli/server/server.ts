@@ -159,6 +159,7 @@ async function runServer(
     stopRequest.serve(server);
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
+    serverLog.closeWith(fault.message);
     // These two faults are setup errors that may be detected only after the start, so they also exit with status 2.
     // IDENTITY: the data folder does not match the cluster. LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
@@ -253,9 +254,7 @@ class StopRequest {
   #run(): void {
     this.#server?.stop().catch((cause: unknown) => {
       const code = cause instanceof KvraftError ? cause.code : "IO_ERROR";
-      const error = new KvraftError(code, `Cannot stop in order: ${messageOf(cause)}`, { cause });
-      this.#log("error", error.message);
-      this.#failed.resolve(error);
+      this.#failed.resolve(new KvraftError(code, `Cannot stop in order: ${messageOf(cause)}`, { cause }));
     });
   }
 }
