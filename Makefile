@@ -81,16 +81,23 @@ check: $(STAMP) ## Types, lint and format
 format: $(STAMP) ## Rewrite the sources in the house format
 	$(BIOME) check --write
 
-bench: dist/kvraft ## Throughput and latency of three nodes with sync on, beside Redis where it is installed; the store's
+bench: dist/kvraft ## Most benchmarks, one after the other; of the peers, only those that are built already
 	$(BUN) test/bench/simulation.ts
 	$(BUN) test/bench/linearizability.ts
 	$(BUN) test/bench/store.ts
-	$(BUN) test/bench/main.ts
+	$(BUN) test/bench/peers/main.ts
 	$(BUN) test/bench/data.ts
 	$(BUN) test/bench/watch.ts
 	$(BUN) test/bench/locks.ts
 	$(BUN) test/bench/operations.ts
 	$(BUN) test/bench/leases.ts
+
+# The other stores are built into this folder, outside of the project.
+export PEERS ?= ../kvraft-peers
+.PHONY: bench-peers
+bench-peers: dist/kvraft ## kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
+	@test/bench/peers/build "$(PEERS)"
+	@$(BUN) test/bench/peers/main.ts
 
 bench-store: $(STAMP) ## The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 	@$(BUN) test/bench/store.ts

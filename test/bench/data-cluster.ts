@@ -2,7 +2,8 @@ import { readdirSync, readFileSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { track } from "../e2e/processes.ts";
-import { cpuMsOf } from "./processes.ts";
+import { pidsOf } from "./cluster-load.ts";
+import { awaitIdle, cpuMsOf } from "./processes.ts";
 import { median } from "./store-report.ts";
 
 export const valueBytes = 256;
@@ -47,22 +48,12 @@ function threadCpuMs(pid: number, name: string): number {
   }
 }
 
-const quietShare = 0.1;
-const sampleMs = 400;
-const quietMsMax = 60_000;
-
 /**
  * Waits until the servers have written and merged their files. Then they use less than a tenth of a processor together.
  * Gives up after a minute.
  */
-export async function awaitQuiet(cluster: Cluster): Promise<void> {
-  const untilMs = performance.now() + quietMsMax;
-  for (let quiet = 0; quiet < 2 && performance.now() < untilMs; ) {
-    const [startMs, cpuMs] = [performance.now(), serverCpuMs(cluster)];
-    await Bun.sleep(sampleMs);
-    const share = (serverCpuMs(cluster) - cpuMs) / (performance.now() - startMs);
-    quiet = share < quietShare ? quiet + 1 : 0;
-  }
+export function awaitQuiet(cluster: Cluster): Promise<void> {
+  return awaitIdle(pidsOf(cluster), 800, 60_000);
 }
 
 export function medianOf<Item>(items: readonly Item[], pick: (item: Item) => number): number {

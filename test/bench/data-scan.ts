@@ -1,9 +1,10 @@
 import { join } from "node:path";
+import type { LoadResult } from "../../src/cli/bench/load.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { track } from "../e2e/processes.ts";
+import { loadClients, loadLeader } from "./cluster-load.ts";
 import { awaitQuiet, medianOf } from "./data-cluster.ts";
-import type { LoadResult } from "./load.ts";
-import { loadClients, loadLeader, watchMemory } from "./operations-cluster.ts";
+import { watchMemory } from "./operations-cluster.ts";
 import { cpuMsOf } from "./processes.ts";
 import type { ScanFigures } from "./scan-child.ts";
 import { count, type Row } from "./store-report.ts";

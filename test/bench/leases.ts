@@ -6,8 +6,9 @@
 import { type KVClient, operations } from "../../src/client/kv-client.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { cleanUp } from "../e2e/processes.ts";
+import { loadClients, loadLeader } from "./cluster-load.ts";
 import { medianOf, serverCpuMs } from "./data-cluster.ts";
-import { failuresOf, loadClients, loadLeader, withCluster } from "./operations-cluster.ts";
+import { failuresOf, withCluster } from "./operations-cluster.ts";
 import { cpuMsOf } from "./processes.ts";
 import { count, median, printRows, type Row } from "./store-report.ts";
 

@@ -1,14 +1,8 @@
 import { readFileSync, rmSync } from "node:fs";
+import type { LoadResult } from "../../src/cli/bench/load.ts";
 import { Cluster, type ClusterOptions } from "../e2e/cluster.ts";
 import { type Puts, putMany } from "../e2e/put-many.ts";
-import { KvraftLoad } from "./kvraft-load.ts";
-import { type LoadResult, runLoad, Workload } from "./load.ts";
 import { cpuMsOf } from "./processes.ts";
-
-/** The results of a load that runs during another measurement: the load of `make bench`. */
-export const loadClients = 64;
-const loadKeys = 100_000;
-const loadValueBytes = 256;
 
 /** Starts a cluster of three with the default timings, runs `measure`, and removes the cluster with its files. */
 export async function withCluster<Result>(
@@ -35,20 +29,6 @@ export async function fill(cluster: Cluster, puts: Puts): Promise<number> {
   await putMany(clients, puts);
   await Promise.all(clients.map((client) => client.close()));
   return (performance.now() - startMs) / 1000;
-}
-
-/** Runs the load on the leader for this many seconds, or until it is over. */
-export async function loadLeader(
-  cluster: Cluster,
-  until: number | ((nowMs: number) => boolean),
-): Promise<LoadResult> {
-  const leader = { host: "127.0.0.1", port: cluster.ports[await cluster.awaitLeader()]! };
-  const workload = new Workload(loadKeys, loadValueBytes);
-  const connect = () => KvraftLoad.connect(leader, "put", workload);
-  const connections = await Promise.all(Array.from({ length: loadClients }, connect));
-  const result = await runLoad(connections, until);
-  for (const connection of connections) connection.close();
-  return result;
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { Cluster } from "../e2e/cluster.ts";
-import { failuresOf, loadClients, loadLeader, withCluster } from "./operations-cluster.ts";
+import { loadClients, loadLeader } from "./cluster-load.ts";
+import { failuresOf, withCluster } from "./operations-cluster.ts";
 import { median, type Row } from "./store-report.ts";
 
 const roundSeconds = 5;

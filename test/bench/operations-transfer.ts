@@ -1,15 +1,8 @@
+import type { LoadResult } from "../../src/cli/bench/load.ts";
 import type { Cluster } from "../e2e/cluster.ts";
 import { until } from "../e2e/wait.ts";
-import type { LoadResult } from "./load.ts";
-import {
-  failuresOf,
-  fill,
-  loadClients,
-  loadLeader,
-  watchMemory,
-  watchProcessors,
-  withCluster,
-} from "./operations-cluster.ts";
+import { loadClients, loadLeader } from "./cluster-load.ts";
+import { failuresOf, fill, watchMemory, watchProcessors, withCluster } from "./operations-cluster.ts";
 import { count, median, type Row } from "./store-report.ts";
 
 /** With values of this size a gigabyte is written in less than a minute. */

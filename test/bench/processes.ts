@@ -1,32 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import type { Subprocess } from "bun";
-import { clientEndsOf, makeKVClient } from "../../src/client/kv-client.ts";
-import type { Address } from "../../src/lib/address.ts";
-
-/** Processes and folders that are removed at the end of the benchmark. */
-export class Processes {
-  readonly folder = mkdtempSync(join(process.env["BENCH_DIR"] ?? tmpdir(), "kvraft-bench-"));
-  readonly #running: Subprocess[] = [];
-
-  spawn(command: readonly string[]): Subprocess {
-    const child = Bun.spawn([...command], {
-      stdin: "ignore",
-      stdout: "ignore",
-      stderr: "inherit",
-      cwd: this.folder,
-    });
-    this.#running.push(child);
-    return child;
-  }
-
-  async end(): Promise<void> {
-    for (const child of this.#running) child.kill("SIGTERM");
-    await Promise.all(this.#running.map((child) => child.exited));
-    rmSync(this.folder, { recursive: true, force: true });
-  }
-}
+import { readFileSync } from "node:fs";
 
 /** Returns the processor time that a process has used, in ms. 0 when /proc does not tell it. */
 export function cpuMsOf(pid: number): number {
@@ -38,71 +10,24 @@ export function cpuMsOf(pid: number): number {
   }
 }
 
-export interface RunningCluster {
-  readonly leader: Address;
-  readonly leaderPid: number;
-  readonly followerPids: readonly number[];
+export function totalCpuMs(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0);
 }
 
-/**
- * Starts three nodes with the default options, each a process of the built binary. They sync each write before they
- * acknowledge it.
- */
-export async function startCluster(processes: Processes, binary: string): Promise<RunningCluster> {
-  const ports = [freePort(), freePort(), freePort()];
-  const servers = ports.map((port) => `  - { ip: 127.0.0.1, port: ${port} }`).join("\n");
-  const pids: number[] = [];
-  for (const me of [0, 1, 2]) {
-    const file = join(processes.folder, `server${me}.yml`);
-    await Bun.write(
-      file,
-      `me: ${me}\nservers:\n${servers}\ndataDir: ${processes.folder}/data${me}\nlogLevel: error\n`,
-    );
-    pids.push(processes.spawn([binary, "server", file]).pid);
+/** Returns the memory of these processes in MB. A page that several processes share counts once (PSS). */
+export function totalMegabytes(pids: readonly number[]): number {
+  const kibibytesOf = (pid: number) =>
+    /^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))![1];
+  return pids.reduce((sum, pid) => sum + (Number(kibibytesOf(pid)) * 1024) / 1e6, 0);
+}
+
+const quietShare = 0.1;
+
+/** Waits until the processes together use less than a tenth of a processor for `quietMs`, but at most `waitMsMax`. */
+export async function awaitIdle(pids: readonly number[], quietMs: number, waitMsMax: number): Promise<void> {
+  for (const untilMs = performance.now() + waitMsMax; performance.now() < untilMs; ) {
+    const cpuMs = totalCpuMs(pids);
+    await Bun.sleep(quietMs);
+    if (totalCpuMs(pids) - cpuMs <= quietShare * quietMs) return;
   }
-  const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
-  const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 20_000 });
-  await client.put("ready", "yes");
-  const at = (await client.status()).findIndex((node) => node.role === "leader");
-  await client.close();
-  return {
-    leader: addresses[at]!,
-    leaderPid: pids[at]!,
-    followerPids: pids.filter((_, place) => place !== at),
-  };
-}
-
-/** Starts a single Redis that syncs every write before it answers. Returns undefined when none is installed. */
-export async function startRedis(processes: Processes): Promise<{ port: number; pid: number } | undefined> {
-  const binary = Bun.which("redis-server");
-  if (binary === null) return undefined;
-  const port = freePort();
-  const options = ["--appendonly", "yes", "--appendfsync", "always", "--save", "", "--loglevel", "warning"];
-  const child = processes.spawn([
-    binary,
-    "--port",
-    `${port}`,
-    "--bind",
-    "127.0.0.1",
-    "--dir",
-    processes.folder,
-    ...options,
-  ]);
-  for (let tries = 0; tries < 100; tries++) {
-    try {
-      const socket = await Bun.connect({ hostname: "127.0.0.1", port, socket: { data() {} } });
-      socket.end();
-      return { port, pid: child.pid };
-    } catch {
-      await Bun.sleep(50);
-    }
-  }
-  throw new Error("redis-server did not start");
-}
-
-function freePort(): number {
-  const listener = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
-  const { port } = listener;
-  listener.stop(true);
-  return port;
 }

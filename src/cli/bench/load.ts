@@ -1,0 +1,171 @@
+import type { Clock, Timer } from "../../env/clock.ts";
+import { failedOutcomeOf } from "../exit-status.ts";
+import { Latencies, type LatencySummary } from "./latencies.ts";
+import type { RequestKind } from "./workload.ts";
+
+export interface LoadOptions<Connection> {
+  readonly clock: Clock;
+  readonly workload: {
+    nextKind(): RequestKind;
+    send(kind: RequestKind, connection: Connection): PromiseLike<unknown>;
+  };
+  /** The clients share these connections evenly. */
+  readonly connections: readonly Connection[];
+  /** Each client has at most one request under way. */
+  readonly clients: number;
+  /** Requests per second of all clients together. Without a rate, a client sends as soon as it has its last reply. */
+  readonly rate?: number | undefined;
+}
+
+/** The latencies include the requests that failed or were not sent. */
+export interface LoadResult extends LatencySummary {
+  /** The requests that succeeded. */
+  readonly operations: number;
+  readonly failures: number;
+  /** With a rate: the requests that still waited for a free client at the end. */
+  readonly unsent: number;
+  readonly seconds: number;
+  readonly perSecond: number;
+  /** The processor time of this process for each operation, in microseconds. */
+  readonly clientCpuUs: number;
+}
+
+/** The waiting times of the unsent requests are recorded in at most so many groups, because there may be billions. */
+const unsentGroupsMax = 10_000;
+
+/**
+ * One run of a benchmark. With a rate, each request is due at a fixed time, and its latency counts from that time. So a
+ * pause of the servers shows in all requests that it has delayed, not only in the few that were under way.
+ */
+export class Load<Connection> {
+  readonly latencies = new Latencies();
+  readonly latenciesByKind = new Map<RequestKind, Latencies>();
+  operations = 0;
+  failures = 0;
+  firstFailure: unknown;
+  readonly #options: LoadOptions<Connection>;
+  /** The clients that wait for a request to become due. Each is a function that sends one. */
+  readonly #idle: ((dueMs: number) => void)[] = [];
+  readonly #ended = Promise.withResolvers<void>();
+  #startMs = 0;
+  #stopMs: number | undefined;
+  #sent = 0;
+  #timer: Timer | undefined;
+  #refusal: unknown;
+
+  constructor(options: LoadOptions<Connection>) {
+    this.#options = options;
+  }
+
+  /**
+   * Sends requests for `seconds` or until `stop` is called, and then waits for the replies. Counts the requests that time
+   * out. Rejects when the servers refuse a request, because they would refuse the next one, too.
+   */
+  async run(seconds: number): Promise<LoadResult> {
+    const { clock, clients, connections } = this.#options;
+    for (let at = 0; at < clients; at++) this.#addClient(connections[at % connections.length]!);
+    const cpuBefore = process.cpuUsage();
+    this.#startMs = clock.monotonicMs();
+    const deadline = clock.after(seconds * 1000, () => this.stop());
+    this.#sendDue(this.#startMs);
+    await this.#ended.promise;
+    deadline.cancel();
+    if (this.#refusal !== undefined) throw this.#refusal;
+    const { user, system } = process.cpuUsage(cpuBefore);
+    const { operations, failures } = this;
+    const tookSeconds = (clock.monotonicMs() - this.#startMs) / 1000;
+    return {
+      operations,
+      failures,
+      unsent: this.#recordUnsent(),
+      seconds: tookSeconds,
+      perSecond: operations / tookSeconds,
+      ...this.latencies.summary(),
+      clientCpuUs: (user + system) / Math.max(1, operations),
+    };
+  }
+
+  stop(): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#sendDue(nowMs);
+    this.#stopMs ??= nowMs;
+    this.#timer?.cancel();
+    this.#endIfIdle();
+  }
+
+  #addClient(connection: Connection): void {
+    const { clock, workload } = this.#options;
+    let kind: RequestKind;
+    let sinceMs = 0;
+    const send = (dueMs: number) => {
+      sinceMs = dueMs;
+      kind = workload.nextKind();
+      workload.send(kind, connection).then(succeeded, failed);
+    };
+    const settled = () => {
+      const nowMs = clock.monotonicMs();
+      this.latencies.add(nowMs - sinceMs);
+      if (!this.latenciesByKind.has(kind)) this.latenciesByKind.set(kind, new Latencies());
+      this.latenciesByKind.get(kind)!.add(nowMs - sinceMs);
+      this.#idle.push(send);
+      this.#sendDue(nowMs);
+      this.#endIfIdle();
+    };
+    const succeeded = () => {
+      this.operations++;
+      settled();
+    };
+    const failed = (error: unknown) => {
+      this.#countFailure(error);
+      // Let timers run. A request that fails at once would otherwise be repeated without end.
+      clock.soon(settled);
+    };
+    this.#idle.push(send);
+  }
+
+  #countFailure(error: unknown): void {
+    this.failures++;
+    this.firstFailure ??= error;
+    const outcome = failedOutcomeOf(error);
+    if (outcome === "not-done" || outcome === "unknown") return;
+    this.#refusal ??= error;
+    this.stop();
+  }
+
+  #sendDue(nowMs: number): void {
+    const { clock, rate } = this.#options;
+    while (this.#stopMs === undefined && this.#idle.length > 0) {
+      const dueMs = rate === undefined ? nowMs : this.#dueMs(this.#sent, rate);
+      if (dueMs > nowMs) {
+        this.#timer ??= clock.after(dueMs - nowMs, this.#wake);
+        return;
+      }
+      this.#sent++;
+      this.#idle.shift()!(dueMs);
+    }
+  }
+
+  readonly #wake = (): void => {
+    this.#timer = undefined;
+    this.#sendDue(this.#options.clock.monotonicMs());
+  };
+
+  #dueMs(request: number, rate: number): number {
+    return this.#startMs + (request * 1000) / rate;
+  }
+
+  #endIfIdle(): void {
+    if (this.#stopMs !== undefined && this.#idle.length === this.#options.clients) this.#ended.resolve();
+  }
+
+  /** Records how long the unsent requests have waited so far, and returns their number. */
+  #recordUnsent(): number {
+    const { clock, rate } = this.#options;
+    if (rate === undefined) return 0;
+    const due = Math.max(this.#sent, Math.ceil(((this.#stopMs! - this.#startMs) * rate) / 1000));
+    const group = Math.ceil((due - this.#sent) / unsentGroupsMax);
+    for (let request = this.#sent; request < due; request += group)
+      this.latencies.add(clock.monotonicMs() - this.#dueMs(request, rate), Math.min(group, due - request));
+    return due - this.#sent;
+  }
+}

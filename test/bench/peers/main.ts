@@ -1,0 +1,83 @@
+/**
+ * `make bench-peers` measures kvraft and other stores in turns. docs/benchmarks.md describes the method and the options.
+ * The tables go to stdout, and each single measurement goes to stderr.
+ */
+import { temporaryFolder } from "../../e2e/processes.ts";
+import { checked, runBenchmark } from "../benchmark.ts";
+import { roundTripMs, syncedWriteMs } from "../machine.ts";
+import { rounded } from "../markdown.ts";
+import { namesOption, numberOption, numbersOption } from "../options.ts";
+import { awaitIdle, totalMegabytes } from "../processes.ts";
+import { type PeerName, peers } from "./commands.ts";
+import { mainClients, Report } from "./report.ts";
+import { type Run, type System, startKvraft, startPeer } from "./systems.ts";
+
+const names = namesOption("ONLY", ["kvraft", ...(Object.keys(peers) as PeerName[])]);
+const kinds = namesOption("KINDS", ["put", "get"]);
+const rounds = numberOption("ROUNDS", 5);
+const seconds = numberOption("SECONDS", 3);
+const warmUpSeconds = numberOption("WARM_UP", 6);
+const clientCounts = numbersOption("CLIENTS", [mainClients, 1, 8, 1000]);
+const connections = numberOption("CONNECTIONS", Math.max(mainClients, ...clientCounts));
+const keyCount = numberOption("KEYS", 100_000);
+/** About the size of a put in the log. */
+const entryBytes = 360;
+
+/** The puts of the first number of clients run for SECONDS. All other runs are shorter. */
+const runs = clientCounts.flatMap((clients, at) =>
+  kinds.flatMap((kind): Run[] => {
+    const share = at === 0 || clients > mainClients ? 1 / 3 : 1 / 6;
+    if (kind === "get" && at > 0 && clients > 1) return [];
+    return [
+      { kind, clients, connections, seconds: at === 0 && kind === kinds[0] ? seconds : seconds * share },
+    ];
+  }),
+);
+
+await runBenchmark(async () => {
+  const systems: System[] = [];
+  for (const name of names) {
+    console.error(`Starting ${name}`);
+    const system = await (name === "kvraft" ? startKvraft(keyCount) : startPeer(name, keyCount));
+    if (system === undefined) continue;
+    systems.push(system);
+    for (const kind of kinds)
+      await system.load({
+        kind,
+        clients: mainClients,
+        connections,
+        seconds: warmUpSeconds / (kind === "put" ? 1 : 3),
+      });
+  }
+  const report = new Report(systems);
+  const folder = temporaryFolder();
+  for (let round = 1; round <= rounds; round++) {
+    if (clientCounts.includes(1))
+      report.floorsMs.push(
+        (await syncedWriteMs(folder, entryBytes)) + (await roundTripMs(entryBytes, 32, folder)),
+      );
+    for (const system of systems) await measure(system, round, report);
+  }
+  const sharing =
+    "CONNECTIONS" in process.env
+      ? `kvraft, etcd and NATS on at most ${connections} connections`
+      : "one connection for each client";
+  console.log(
+    `\nMedians of ${rounds} rounds in turns; ${rounded(keyCount)} keys, values of 256 bytes, sync on, ${sharing}.\n`,
+  );
+  report.print(runs);
+});
+
+async function measure(system: System, round: number, report: Report): Promise<void> {
+  for (const run of runs) {
+    const what = `round ${round}, ${system.name}, ${run.kind}s of ${run.clients}`;
+    const figures = { ...checked(what, await system.load(run)), megabytes: totalMegabytes(system.pids) };
+    report.samples.push({ ...run, ...figures, name: system.name });
+    const { perSecond, p99Ms, worstMs, megabytes } = figures;
+    console.error(
+      `${what}: ${rounded(perSecond)}/s, p99 ${rounded(p99Ms)} ms, worst ${rounded(worstMs)} ms, ${rounded(megabytes)} MB`,
+    );
+  }
+  // Work that a system has put off must not slow down the next system.
+  await awaitIdle(system.pids, 200, 3000);
+}

@@ -1,0 +1,104 @@
+import { closeSync, mkdirSync, openSync, readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { Cluster } from "../../e2e/cluster.ts";
+import { freePorts } from "../../e2e/ports.ts";
+import { temporaryFolder, track } from "../../e2e/processes.ts";
+import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
+import { Probes } from "../probes.ts";
+import { totalCpuMs } from "../processes.ts";
+import { type PeerName, peers } from "./commands.ts";
+
+export interface Run {
+  readonly kind: "put" | "get";
+  readonly clients: number;
+  readonly connections: number;
+  readonly seconds: number;
+}
+
+export interface Figures extends Omit<Measured, "p90Ms" | "p999Ms" | "unsent"> {
+  /** Only for kvraft: the longest stop of the event loop of a node, and that of an idle process in the same time. */
+  readonly stopMs?: number;
+  readonly idleStopMs?: number;
+}
+
+/** A running system that has all keys. */
+export interface System {
+  readonly name: PeerName | "kvraft";
+  readonly title: string;
+  readonly pids: readonly number[];
+  load(run: Run): Promise<Figures>;
+}
+
+export async function startKvraft(keyCount: number): Promise<System> {
+  const probes = new Probes("stops");
+  const idle = track(Bun.spawn([...probes.wrapper, process.execPath, "-e", "setInterval(() => {}, 1e9)"]));
+  const cluster = await Cluster.start({ wrapper: probes.wrapper });
+  await fillKeys(cluster, { keyCount });
+  const pids = pidsOf(cluster);
+  const load = async ({ kind, seconds, ...counts }: Run) => {
+    await probes.take([idle.pid, ...pids]);
+    const result = await loadLeader(cluster, seconds, { ...counts, keyCount, mix: { [kind]: 1 } });
+    const [idleStopMs, ...stops] = await probes.take([idle.pid, ...pids]);
+    return { ...result, stopMs: Math.max(...stops), idleStopMs: idleStopMs! };
+  };
+  return { name: "kvraft", title: "kvraft", pids, load };
+}
+
+/** Prints a line and returns undefined when a program is missing. */
+export async function startPeer(name: PeerName, keyCount: number): Promise<System | undefined> {
+  const peer = peers[name];
+  const built = resolve(process.env["PEERS"] ?? "../kvraft-peers");
+  const find = (program: string) => Bun.which(program, { PATH: `${built}:${process.env["PATH"]}` });
+  const [program, generator] = [find(peer.program), find("peer-load")];
+  if (program === null || generator === null) {
+    console.log(
+      `Skipped ${name}: ${program === null ? peer.program : "peer-load"} is not in ${built} or on the PATH`,
+    );
+    return undefined;
+  }
+  const newAddresses = () => freePorts(peer.nodes).map((port) => `127.0.0.1:${port}`);
+  const addresses = { clients: newAddresses(), peers: newAddresses() };
+  const root = temporaryFolder();
+  const log = openSync(join(root, "log"), "a");
+  const pids = addresses.clients.map((_, me) => {
+    const folder = join(root, `${me}`);
+    mkdirSync(folder);
+    const command = [program, ...peer.argumentsOf({ ...addresses, folder, me })];
+    return track(Bun.spawn(command, { cwd: folder, stdout: log, stderr: log })).pid;
+  });
+  closeSync(log);
+  const load = async (run: Omit<Run, "kind"> & { kind: string }) => {
+    const flags = Object.entries({ ...run, system: name, keys: keyCount }).map(
+      (flag) => `-${flag.join("=")}`,
+    );
+    const figures = await runGenerator([generator, ...flags, ...addresses.clients], pids, run.seconds);
+    if (figures !== undefined) return figures;
+    throw new Error(
+      `The load on ${name} has failed:\n${readFileSync(join(root, "log"), "utf8").slice(-3000)}`,
+    );
+  };
+  await load({ kind: "fill", clients: 256, connections: 4, seconds: keyCount / 500 });
+  return { name, title: peer.title.replace("VERSION", () => versionOf(program)), pids, load };
+}
+
+async function runGenerator(
+  command: string[],
+  pids: readonly number[],
+  seconds: number,
+): Promise<Figures | undefined> {
+  const child = track(Bun.spawn(command, { timeout: Math.ceil(seconds + 120) * 1000 }));
+  let output = "";
+  // The generator prints one line when it has connected, and one at its end.
+  const cpuMs: number[] = [];
+  for await (const chunk of child.stdout) {
+    cpuMs.push(totalCpuMs(pids));
+    output += Buffer.from(chunk).toString();
+  }
+  if ((await child.exited) !== 0) return undefined;
+  const figures: Figures = JSON.parse(output.split("\n")[1]!);
+  return { ...figures, serverCpuUs: ((cpuMs.at(-1)! - cpuMs[0]!) * 1000) / figures.operations };
+}
+
+function versionOf(program: string): string {
+  return /\d+\.\d+\.\d+/.exec(Bun.spawnSync([program, "--version"]).stdout.toString())?.[0] ?? "";
+}

@@ -1,0 +1,39 @@
+// Loaded into a server with --preload (see probes.ts). Each SIGUSR2 ends a measurement and begins the next one.
+import { renameSync, writeFileSync } from "node:fs";
+
+const beatMs = 5;
+
+function answer(value) {
+  const path = `${process.env.PROBE_FOLDER}/${process.pid}`;
+  writeFileSync(`${path}.new`, JSON.stringify(value));
+  renameSync(`${path}.new`, path);
+}
+
+/** Answers with the longest time between two calls of a timer. */
+function watchStops() {
+  let [lastMs, longestMs] = [performance.now(), 0];
+  const beat = () => {
+    const nowMs = performance.now();
+    longestMs = Math.max(longestMs, nowMs - lastMs);
+    lastMs = nowMs;
+  };
+  setInterval(beat, beatMs).unref();
+  process.on("SIGUSR2", () => {
+    beat();
+    answer(longestMs);
+    [lastMs, longestMs] = [performance.now(), 0];
+  });
+}
+
+/** Answers with samples of the stack. Each sample is a list of functions that begins with the innermost one. */
+function sampleStacks() {
+  const { startSamplingProfiler, samplingProfilerStackTraces } = require("bun:jsc");
+  const nameOf = ({ name, sourceURL = "" }) =>
+    `${name || "(anonymous)"} ${sourceURL.split("/src/").at(-1)}`.trim();
+  startSamplingProfiler();
+  process.on("SIGUSR2", () =>
+    answer(samplingProfilerStackTraces().traces.map(({ frames }) => frames.map(nameOf))),
+  );
+}
+
+if (Bun.isMainThread) ({ stops: watchStops, stacks: sampleStacks })[process.env.PROBE]();
