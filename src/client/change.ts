@@ -57,11 +57,24 @@ export function methodOf({ type }: Change): Method {
  * in.
  */
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
-  const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
   const { type } = change;
-  if (type === "put")
-    encodeCommand(body, { type, ...head, key: bytesOf(change.key), value: bytesOf(change.value) });
-  else if (type === "delete") encodeCommand(body, { type, ...head, key: bytesOf(change.key) });
+  if (type === "put") {
+    // A put is the most frequent write, and spreading `head` takes longer than encoding it.
+    const key = bytesOf(change.key);
+    const value = bytesOf(change.value);
+    return encodeCommand(body, {
+      type,
+      timeMs: 0,
+      session,
+      principal: 0,
+      userGeneration: 0,
+      permissionRevision: 0,
+      key,
+      value,
+    });
+  }
+  const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
+  if (type === "delete") encodeCommand(body, { type, ...head, key: bytesOf(change.key) });
   else if (type === "transaction") encodeCommand(body, { type, ...head, transaction: change.transaction });
   else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
   else encodeCommand(body, { type, ...head, revision: change.revision });

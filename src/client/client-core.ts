@@ -85,8 +85,15 @@ export class ClientCore {
   ): Promise<T> {
     return abortable(options.signal, name, (resolve, reject) => {
       const timeoutMs = timeoutOf(options, this.timeoutMs);
-      const asked = { name, change: changeOf(), timeoutMs, read, reject };
-      const write = this.#writes.write({ ...asked, resolve: resolve as (result: unknown) => void });
+      const settle = resolve as (result: unknown) => void;
+      const write = this.#writes.write({
+        name,
+        change: changeOf(),
+        timeoutMs,
+        read,
+        resolve: settle,
+        reject,
+      });
       return () => this.#writes.abort(write);
     });
   }

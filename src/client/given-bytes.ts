@@ -15,6 +15,8 @@ export type KeptBytes = string | Bytes;
  */
 export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
   if (typeof given === "string") return checkText(what, given);
+  // An array that has bytes is neither detached nor out of bounds. Reading `given.buffer` is slower than a small copy.
+  if (given instanceof Uint8Array && given.length > 0) return copyBytes(given);
   if (ArrayBuffer.isView(given)) {
     checkAttached(what, given.buffer);
     checkWithin(what, given);

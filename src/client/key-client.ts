@@ -295,14 +295,15 @@ export class KeyClient {
     options: CallOptions,
   ): Promise<T | undefined> {
     return abortable(options.signal, "get", (resolve, reject) => {
-      const asked = {
+      const read = this.#core.reads.read<T>({
         name: "get",
         key: keepBytes("key", key),
         flags,
         decode,
         timeoutMs: timeoutOf(options, this.#core.timeoutMs),
-      };
-      const read = this.#core.reads.read<T>({ ...asked, resolve, reject });
+        resolve,
+        reject,
+      });
       return () => this.#core.reads.abort(read);
     });
   }

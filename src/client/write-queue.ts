@@ -93,13 +93,13 @@ export class WriteQueue {
    * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
    */
   write(asked: WriteRequest): Write | undefined {
-    const { name, change, timeoutMs, read, resolve, reject } = asked;
+    const { name, timeoutMs, reject } = asked;
     if (this.#isClosed) {
       reject(new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
       return undefined;
     }
     const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
-    const write = newWrite({ name, change, deadlineMs, read, resolve, reject });
+    const write = newWrite(asked, deadlineMs);
     this.#queue.add(write);
     this.#unsent ??= write;
     this.#deadline.watch(deadlineMs);
@@ -325,8 +325,8 @@ export class WriteQueue {
    * so they need no retry. The next write opens a new session.
    */
   #dropAbandoned(): void {
+    if (this.#queue.first?.isAbandoned !== true) return;
     for (const write of this.#queue) if (!write.isAbandoned) return;
-    if (this.#queue.first === undefined) return;
     for (const write of this.#queue) this.#remove(write);
     this.#session = undefined;
   }
@@ -362,11 +362,14 @@ export class WriteQueue {
   }
 }
 
-type Asked = Pick<Write, "name" | "change" | "deadlineMs" | "read" | "resolve" | "reject">;
-
-function newWrite(asked: Asked): Write {
+function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlineMs: number): Write {
   return {
-    ...asked,
+    name,
+    change,
+    deadlineMs,
+    read,
+    resolve,
+    reject,
     session: undefined,
     sequence: 0,
     openAttempts: 0,
