@@ -1,4 +1,5 @@
 import { flagsIn, parseCommandLine } from "./args.ts";
+import { benchCommand } from "./bench/bench.ts";
 import { authResetCommand } from "./auth/reset.ts";
 import { certCaCommand } from "./cert/ca.ts";
 import { certClientCommand } from "./cert/client.ts";
@@ -29,7 +30,7 @@ export const groups: readonly CommandGroup[] = [
   { title: "Start", commands: [devCommand, serverCommand, replCommand] },
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
-  { title: "Cluster", commands: clusterCommands },
+  { title: "Cluster", commands: [...clusterCommands, benchCommand] },
   { title: "Users and roles", commands: accessCommands },
   {
     title: "Certificates",
