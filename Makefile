@@ -94,10 +94,19 @@ bench: dist/kvraft ## Most benchmarks, one after the other; of the peers, only t
 
 # The other stores are built into this folder, outside of the project.
 export PEERS ?= ../kvraft-peers
-.PHONY: bench-peers
+.PHONY: bench-peers bench-large bench-growth profile
 bench-peers: dist/kvraft ## kvraft in turns with dragonboat, etcd, NATS, rqlite, Redis: ONLY=kvraft,etcd, ROUNDS=5, SECONDS=3, CLIENTS=64,1
 	@test/bench/peers/build "$(PEERS)"
 	@$(BUN) test/bench/peers/main.ts
+
+bench-large: dist/kvraft ## Puts of 1 MB and gets of 8 MB, and small requests beside them: ONLY=put, ROUNDS=3, SECONDS=2
+	@$(BUN) test/bench/large.ts
+
+bench-growth: dist/kvraft ## Puts with more keys, clients and nodes: KEYS=100000,1000000, CLIENTS=1,64, NODES=3,5, ROUNDS=3
+	@$(BUN) test/bench/growth.ts
+
+profile: dist/kvraft ## The top functions and the counters of leader and follower: ONLY=put,get,scan, SECONDS=5, TOP=20
+	@$(BUN) test/bench/profile.ts
 
 bench-store: $(STAMP) ## The store alone and embedded, beside SQLite and LevelDB: ONLY=embedded, KEYS=1000000, ROUNDS=3, SQLITE_ROUNDS=1, JSON=1
 	@$(BUN) test/bench/store.ts

@@ -1,0 +1,86 @@
+/** `make bench-growth` measures puts while the keys, the clients and the nodes become more. See docs/benchmarks.md. */
+import type { Cluster } from "../e2e/cluster.ts";
+import { checked, runBenchmark } from "./benchmark.ts";
+import { fillKeys, loadClients, loadLeader, type Measured, pidsOf } from "./cluster-load.ts";
+import { awaitQuiet, medianOf } from "./data-cluster.ts";
+import { type Aim, printAims, printTable, rounded } from "./markdown.ts";
+import { withCluster } from "./operations-cluster.ts";
+import { numberOption, numbersOption } from "./options.ts";
+import { totalMegabytes } from "./processes.ts";
+
+const nodeCounts = numbersOption("NODES", [3, 5, 7]);
+const keyCounts = numbersOption("KEYS", [100_000, 1_000_000, 10_000_000]).toSorted((a, b) => a - b);
+const clientCounts = numbersOption("CLIENTS", [1, loadClients, 1000]);
+const rounds = numberOption("ROUNDS", 3);
+const seconds = numberOption("SECONDS", 2);
+const warmUpSeconds = numberOption("WARM_UP", 6);
+/** More keys are measured only with three nodes, because all nodes share one disk. */
+const keysOfManyNodesMax = 1_000_000;
+
+const rows: (string | number)[][] = [];
+const aims: Aim[] = [];
+
+await runBenchmark(async () => {
+  for (const nodes of nodeCounts) await withCluster({ nodes }, (cluster) => grow(cluster, nodes));
+  console.log(
+    `\nPuts of 256 bytes to random keys, medians of ${rounds} rounds. All nodes share this machine.\n`,
+  );
+  printTable(
+    [
+      "nodes",
+      "keys",
+      "clients",
+      "puts/s",
+      "p99, ms",
+      "processor per put and node, us",
+      "memory per node, MB",
+    ],
+    rows,
+  );
+  if (aims.length > 0) printAims(aims);
+});
+
+async function grow(cluster: Cluster, nodes: number): Promise<void> {
+  for (const [at, keyCount] of keyCounts.entries()) {
+    if (nodes > 3 && keyCount > keysOfManyNodesMax) return;
+    console.error(`${nodes} nodes: loading ${rounded(keyCount)} keys`);
+    await fillKeys(cluster, { keyCount }, keyCounts[at - 1]);
+    if (at === 0) await loadLeader(cluster, warmUpSeconds, { keyCount });
+    await awaitQuiet(cluster);
+    for (const clients of clientCounts) {
+      const results: Measured[] = [];
+      while (results.length < rounds)
+        results.push(
+          checked(
+            "puts",
+            await loadLeader(cluster, clients === 1 ? seconds / 2 : seconds, { keyCount, clients }),
+          ),
+        );
+      const median = (field: keyof Measured) => medianOf(results, (result) => result[field]);
+      const perNode = [median("serverCpuUs") / nodes, totalMegabytes(pidsOf(cluster)) / nodes];
+      rows.push([nodes, keyCount, clients, median("perSecond"), median("p99Ms"), ...perNode]);
+      console.error(
+        `  ${clients} clients: ${rounded(median("perSecond"))} puts/s, p99 ${rounded(median("p99Ms"))} ms`,
+      );
+    }
+    if (nodes === 3 && at === 1) await withCluster({}, (small) => compareGets([small, cluster]));
+  }
+}
+
+/** Measures gets in turns on a new cluster with the first number of keys, and on one that has the second number. */
+async function compareGets(clusters: readonly [small: Cluster, large: Cluster]): Promise<void> {
+  const [few, many] = keyCounts as [number, number];
+  await fillKeys(clusters[0], { keyCount: few });
+  await loadLeader(clusters[0], warmUpSeconds, { keyCount: few });
+  await Promise.all(clusters.map(awaitQuiet));
+  const gets = async (at: 0 | 1) =>
+    checked("gets", await loadLeader(clusters[at], seconds, { keyCount: keyCounts[at]!, mix: { get: 1 } }))
+      .perSecond;
+  const rates: { small: number; large: number }[] = [];
+  while (rates.length <= rounds) rates.push({ small: await gets(0), large: await gets(1) });
+  // The first round was the warm-up.
+  rates.shift();
+  const [small, large] = [medianOf(rates, (rate) => rate.small), medianOf(rates, (rate) => rate.large)];
+  const what = `gets at ${rounded(many)} keys (${rounded(large)}/s), times those at ${rounded(few)} (${rounded(small)}/s)`;
+  aims.push([what, large / small, "at least", 0.8]);
+}

@@ -1,0 +1,82 @@
+/** `make profile` shows where the leader and a follower spend their time. docs/benchmarks.md describes the options. */
+import { counterTable } from "../../src/cli/counter-table.ts";
+import type { NodeStatus } from "../../src/client/kv-client.ts";
+import { Cluster } from "../e2e/cluster.ts";
+import { checked, runBenchmark } from "./benchmark.ts";
+import { type ClusterLoad, fillKeys, loadClients, loadLeader } from "./cluster-load.ts";
+import { printTable, rounded } from "./markdown.ts";
+import { namesOption, numberOption } from "./options.ts";
+import { Probes } from "./probes.ts";
+import { cpuMsOf } from "./processes.ts";
+
+const kinds = namesOption("ONLY", ["put", "get", "scan"]);
+const seconds = numberOption("SECONDS", 5);
+const warmUpSeconds = numberOption("WARM_UP", 6);
+const top = numberOption("TOP", 20);
+const valueBytes = numberOption("BYTES", 256);
+const options = {
+  clients: numberOption("CLIENTS", loadClients),
+  keyCount: numberOption("KEYS", Math.min(100_000, Math.ceil(32e6 / valueBytes))),
+  valueBytesMin: valueBytes,
+  valueBytesMax: valueBytes,
+};
+const probes = new Probes("stacks");
+
+await runBenchmark(async () => {
+  await using cluster = await Cluster.start({ wrapper: probes.wrapper });
+  await fillKeys(cluster, options);
+  for (const kind of kinds) await profile(cluster, `${kind}s`, { ...options, mix: { [kind]: 1 } });
+});
+
+async function profile(cluster: Cluster, what: string, load: ClusterLoad): Promise<void> {
+  await loadLeader(cluster, warmUpSeconds, load);
+  const pids = cluster.servers.map(({ pid }) => pid);
+  await probes.take(pids);
+  const leader = await cluster.awaitLeader();
+  const [before, cpuBefore] = [await cluster.status(), pids.map(cpuMsOf)];
+  const { perSecond, p99Ms, operations } = checked(what, await loadLeader(cluster, seconds, load));
+  const cpuUs = pids.map((pid, at) => ((cpuMsOf(pid) - cpuBefore[at]!) * 1000) / operations);
+  const nodes = (await cluster.status()).map((node, at) => countedSince(before[at]!, node));
+  const stacks = await probes.take(pids);
+  console.log(
+    `## ${operations} ${what} of ${load.clients} clients: ${rounded(perSecond)}/s, p99 ${rounded(p99Ms)} ms\n`,
+  );
+  console.log(`${counterTable(nodes).split("\n\n")[0]}\n`);
+  // The leader may ask only one follower to confirm its reads, so show the busier one.
+  const [follower] = [...pids.keys()].filter((at) => at !== leader).sort((a, b) => cpuUs[b]! - cpuUs[a]!);
+  for (const at of [leader, follower!]) {
+    const role = at === leader ? "Leader" : "Follower";
+    console.log(
+      `${role} ${cluster.address(at)}: ${rounded(cpuUs[at]!)} us each, ${stacks[at]!.length} samples\n`,
+    );
+    printTop(stacks[at]!);
+  }
+}
+
+function countedSince(before: NodeStatus, now: NodeStatus): NodeStatus {
+  const earlier = new Map(Object.entries(before.counters!));
+  const counters = Object.entries(now.counters!).map(([name, count]) => [name, count - earlier.get(name)!]);
+  return { ...now, counters: Object.fromEntries(counters) };
+}
+
+function printTop(stacks: readonly string[][]): void {
+  const percent = (some: readonly unknown[]) => ((100 * some.length) / stacks.length).toFixed(1);
+  const rows = largestGroups(stacks, ([name]) => name ?? "(unknown)")
+    .slice(0, top)
+    .map(([name, own]) => [
+      percent(own),
+      percent(stacks.filter((stack) => stack.includes(name))),
+      name,
+      largestGroups(own, (stack) =>
+        stack
+          .slice(1, 4)
+          .map((caller) => caller.split(" ")[0])
+          .join(" < "),
+      )[0]![0],
+    ]);
+  printTable(["self, %", "with callees, %", "function", "mostly called by"], rows);
+}
+
+function largestGroups(stacks: readonly string[][], nameOf: (stack: string[]) => string) {
+  return [...Map.groupBy(stacks, nameOf)].sort(([, a], [, b]) => b.length - a.length);
+}
