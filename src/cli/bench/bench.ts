@@ -1,6 +1,7 @@
 import type { Client, Command, Context } from "../context.ts";
 import { withClient } from "../with-client.ts";
 import { benchFlags, benchPlanOf } from "./bench-flags.ts";
+import { BenchRun } from "./bench-run.ts";
 
 export const benchCommand: Command = {
   name: "bench",
@@ -24,7 +25,6 @@ export const benchCommand: Command = {
   ],
   run: async (context, call) => {
     const plan = benchPlanOf(call, benchCommand);
-    const { BenchRun } = await import("./bench-run.ts");
     // All connections use the servers and the credentials of the first client.
     let openAnother: () => Promise<Client>;
     const openClient: Context["openClient"] = (...options) => {
