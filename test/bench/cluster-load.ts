@@ -55,7 +55,7 @@ export async function loadLeader(
   const connections: KVClient[] = [];
   while (connections.length < Math.min(count, clients)) {
     connections.push(makeKVClient(clientEndsOf([leader]), { timeoutMs }));
-    await connections.at(-1)!.getStale("");
+    await connections.at(-1)!.get("");
   }
   const load = new Load({
     clock,
