@@ -1,6 +1,6 @@
 import { flagsIn, parseCommandLine } from "./args.ts";
-import { benchCommand } from "./bench/bench.ts";
 import { authResetCommand } from "./auth/reset.ts";
+import { benchCommand } from "./bench/bench.ts";
 import { certCaCommand } from "./cert/ca.ts";
 import { certClientCommand } from "./cert/client.ts";
 import { certKeyCommand } from "./cert/key.ts";
