@@ -14,6 +14,7 @@ import {
   frameBodyBytesMax,
   frameHeaderBytes,
   helloBytesMax,
+  largeFrameBytesMin,
   unaskedPongBytesMin,
   unaskedPongEveryMs,
 } from "./wire-limits.ts";
@@ -26,6 +27,8 @@ export interface ConnectionOwner<Context> {
    * effect.
    */
   frame(connection: Connection<Context>, frame: Frame): void;
+  /** Called while a large frame arrives. After true, the frame is skipped, and never reaches `frame`. */
+  refuseLarge?(connection: Connection<Context>, method: number, requestId: number): boolean;
   /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
   hasRoomAgain?(connection: Connection<Context>): void;
   /** Called when the peer answers a ping after `markSilent` had marked the connection as unresponsive. */
@@ -62,6 +65,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   readonly #clock: Clock;
   readonly #parser = new FrameParser(helloBytesMax);
   #isEstablished = false;
+  /** How many bytes of a refused frame have not arrived yet. */
+  #skippedBytes = 0;
   /** Whether the frame that is being written is a reply. */
   #isReply = false;
   /** How many frames have arrived. */
@@ -268,6 +273,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     if (this.#frameCount === 0 && this.#parser.partialBytes === 0 && beginsTls(bytes))
       this.owner.beganTls?.(this);
     if (!this.isOpen) return emptyBytes;
+    if (this.#skippedBytes > 0) return this.#skip(bytes);
     this.#parser.feed(bytes);
     try {
       if (!this.#readFrames()) return emptyBytes;
@@ -283,7 +289,18 @@ export class Connection<Context = unknown> implements LinkOwner {
     }
     if (partialBytes >= unaskedPongBytesMin) this.link.heard();
     if (this.#owedPong !== undefined || this.#isPongDue(partialBytes)) this.#pong();
+    const large = this.#parser.incomplete(largeFrameBytesMin);
+    if (large !== undefined && this.owner.refuseLarge?.(this, large.method, large.requestId) === true) {
+      this.#skippedBytes = large.missingBytes;
+      this.#parser.drop();
+    }
     return this.#parser.takeUnread();
+  }
+
+  #skip(bytes: Bytes): Bytes {
+    const count = Math.min(this.#skippedBytes, bytes.length);
+    this.#skippedBytes -= count;
+    return count === bytes.length ? emptyBytes : this.read(bytes.subarray(count));
   }
 
   /**

@@ -220,7 +220,14 @@ export class FrameParser {
     return unread;
   }
 
-  /** Frees all memory. Nothing may be read afterwards. */
+  /** Describes the incomplete frame, if at least `bytesMin` bytes of it are collected. Its checksum is not verified. */
+  incomplete(bytesMin: number): { method: number; requestId: number; missingBytes: number } | undefined {
+    if (this.#partialLength < bytesMin) return undefined;
+    const missingBytes = frameHeaderBytes + readU32(this.#partial, 0) - this.#partialLength;
+    return { method: this.#partial[9]!, requestId: readU32(this.#partial, 12), missingBytes };
+  }
+
+  /** Frees all memory, and forgets the incomplete frame. A further chunk has to begin with a frame. */
   drop(): void {
     this.#release();
     this.#partial = noBytes;

@@ -271,6 +271,7 @@ export class Listener<Context = unknown> {
   /** The callbacks for a connection that has completed its handshake. */
   readonly #afterHello: ConnectionOwner<Context> = {
     frame: (connection, frame) => this.#owner.frame(connection, frame),
+    refuseLarge: (...request) => this.#owner.refuseLarge?.(...request) === true,
     hasRoomAgain: (connection) => this.#owner.hasRoomAgain?.(connection),
     closed: (connection, closing) => {
       if (closing.cause === "protocol" || closing.cause === "full") this.#logClosed(connection, closing);

@@ -182,3 +182,5 @@ export const keepAliveMissesMax = 5;
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;
+/** Once this many bytes of an incomplete frame have arrived, the owner of the connection may refuse the rest. */
+export const largeFrameBytesMin = 64 * 1024;

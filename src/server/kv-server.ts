@@ -243,6 +243,9 @@ export class KVServer {
       {
         greet: (hello, connection) => this.#greet(hello, connection),
         frame: (connection, frame) => this.#frame(connection, frame),
+        refuseLarge: (connection, method, requestId) =>
+          !this.#ignoresFrames &&
+          this.#node?.users.strangers.refuseLarge({ connection, method, requestId }) === true,
         hasRoomAgain: (connection) => this.#node?.service.hasRoomAgain(connection),
         closed: (connection, closing) => this.#closed(connection, closing),
         log: (line) => this.#log("warn", line),
@@ -261,6 +264,7 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(seed),
       audit: this.#audit,
+      eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
       failed: (error) => this.#fail(error),
       membersChanged: (removed) => {

@@ -10,12 +10,15 @@ import { signingKeyLifeMs } from "../service/access/access-limits.ts";
 import type { AuditLog } from "../service/access/audit-log.ts";
 import { Logins } from "../service/access/logins.ts";
 import { PasswordChecks } from "../service/access/password-checks.ts";
+import { type EachClient, Strangers } from "../service/access/strangers.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { KvService } from "../service/kv-service.ts";
+import type { Replies } from "../service/replies.ts";
 import { isFresh, type ResetMark, readResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;
+  readonly eachClient: EachClient;
 }
 
 /** The node repeats a change of its own if the outcome is not known after this many ms. */
@@ -24,6 +27,7 @@ const proposalMs = 2000;
 /** Connects a node's logins and audit log. Proposes the changes that no user asks for: signing keys, and a reset. */
 export class NodeUsers {
   readonly logins: Logins;
+  readonly strangers: Strangers;
   readonly #options: NodeUsersOptions;
   readonly #replica: Replica;
   readonly #service: KvService;
@@ -32,7 +36,7 @@ export class NodeUsers {
   #isProposing = false;
   #owesWarning: boolean;
 
-  constructor(options: NodeUsersOptions, replica: Replica, service: KvService) {
+  constructor(options: NodeUsersOptions, replica: Replica, service: KvService, replies: Replies) {
     const { env, config, audit } = options;
     const { machine, time } = replica;
     this.#options = options;
@@ -49,6 +53,7 @@ export class NodeUsers {
       audit,
       checksPeers,
     });
+    this.strangers = new Strangers(env.clock, service.gate, replies);
     this.#mark = readResetMark(env, config.dataDir);
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
   }
@@ -61,6 +66,7 @@ export class NodeUsers {
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
     this.#service.gate.wallMs = time.wallMs;
+    this.strangers.sweep(this.#options.eachClient);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;
     if (isKeyDue && driver.isReady && !this.#isProposing) this.#addSigningKey();

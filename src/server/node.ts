@@ -12,7 +12,6 @@ import {
 import type { Connection } from "../rpc/connection.ts";
 import type { Frame } from "../rpc/frame.ts";
 import { Traffic } from "../rpc/traffic.ts";
-import type { AuditLog } from "../service/access/audit-log.ts";
 import { LoginRequests } from "../service/access/login-requests.ts";
 import { ClientRequests } from "../service/client-requests.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
@@ -28,16 +27,15 @@ import { ClusterWatch } from "./monitor/cluster-watch.ts";
 import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
 import { StallWatch, stallParts } from "./monitor/stall-watch.ts";
-import { NodeUsers } from "./node-users.ts";
+import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { countersOf, statusOf } from "./status-report.ts";
 
 /** Milliseconds between two checks of the deadlines of requests. */
 const expireEveryMs = 50;
 
-export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted"> {
+export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted">, NodeUsersOptions {
   readonly accepted: AcceptedConnections;
-  readonly audit?: AuditLog | undefined;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
   /** Called when a committed configuration has changed the members. `removed` are the nodes that are no members any more. */
@@ -122,7 +120,7 @@ export class Node {
       stateSentTo: (nodeId) => this.#snapshotRequests.sentTo(nodeId),
       announcedAddress: replica.announcedAddress,
     });
-    this.users = new NodeUsers(options, replica, this.service);
+    this.users = new NodeUsers(options, replica, this.service, replies);
     const loginRequests = new LoginRequests(this.users.logins, replies);
     this.#requests = new ClientRequests({
       ...{ service: this.service, forwarder, replies, leaderAddress, level },

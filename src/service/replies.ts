@@ -1,3 +1,4 @@
+import { usersLevel } from "../kv/level.ts";
 import { type DecidedStatus, isRetryable, type Status, statusNumber } from "../kv/result-status.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
@@ -32,8 +33,12 @@ export interface RepliesOptions {
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
-/** Clients and members that support this feature level know the status ErrQuota. */
-const quotaLevel = 4;
+/** What a client or member below level 4 gets instead of a refusal that it does not know. These statuses are final, too. */
+const olderStatuses: Partial<Record<Status, Status>> = {
+  ErrQuota: "ErrTooLarge",
+  ErrUnauthenticated: "NoKeyValue",
+  ErrPermission: "NoKeyValue",
+};
 
 /** Encodes the replies to requests. A reply to a closed connection is dropped. */
 export class Replies {
@@ -104,8 +109,8 @@ export class Replies {
     const { series, level = 1 } = replyTo.connection.context ?? {};
     const leader = this.#options.leaderAddress();
     if (series !== undefined) this.meter.refused(series[replyTo.method], status, leader !== "");
-    // An older client would take an unknown status for a damaged reply. ErrTooLarge is final, too.
-    const known = status === "ErrQuota" && level < quotaLevel ? "ErrTooLarge" : status;
+    // An older client would take an unknown status for a damaged reply.
+    const known = level < usersLevel ? (olderStatuses[status] ?? status) : status;
     encodeRefusal(body, statusNumber(known), {
       retryable: isRetryable(status),
       wasProposed: status === "CommitTimeout",

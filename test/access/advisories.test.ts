@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
+import type { KVError } from "../../src/client/kv-error.ts";
 import {
   compactCommand,
   decodeCommand,
@@ -15,7 +16,7 @@ import { method, methodName } from "../../src/rpc/method.ts";
 import { isForwarded, isStale, mayForward } from "../../src/rpc/request.ts";
 import { encoded } from "../fuzz/values.ts";
 import type { RawClient } from "../service/raw-client.ts";
-import { commandOf, prefix, put, range, transactionOf, UsersStage } from "./users-stage.ts";
+import { commandOf, passwordOf, prefix, put, range, transactionOf, UsersStage } from "./users-stage.ts";
 
 // Goal: the holes that other databases had in their access control are closed here. A title names the advisory or the lesson.
 // Method: whole servers in virtual time, and requests that no client library would send.
@@ -205,4 +206,54 @@ test("lesson, etcd 13300: changes of other users and of roles end no token", asy
     { type: "delete-user", user: "other" },
   );
   expect(await stage.run(await stage.as(token, stage.follower), [put("app/b")])).toBe("OK");
+});
+
+test("GHSA-xg4h-6gfc-h4m8: the permission for one key does not open a watch from that key on", async () => {
+  const client = stage.library("app");
+  const wide = stage.world.wait(Array.fromAsync(client.watch({ start: "one", from: 1 })));
+  expect(await wide.catch((error) => error.code)).toBe("ErrPermission");
+  await stage.world.wait(client.close());
+});
+
+test("lesson: an open watch ends with its permission, before the event of the next log entry", async () => {
+  await stage.add("watcher", ["read", prefix("w/")]);
+  const clients = stage.world.machines.map((machine) => stage.library("watcher", machine));
+  const seen: string[] = [];
+  const ends = clients.map(async (client) => {
+    try {
+      for await (const { events } of client.watch({ prefix: "w/", from: 1 }))
+        seen.push(...events.map(({ keyText }) => keyText));
+    } catch (error) {
+      seen.push((error as KVError).code);
+    }
+    await client.close();
+  });
+  stage.root.put("w/before", "");
+  await stage.world.until(() => seen.length === 3, "all watches run");
+  await stage.world.run(50);
+  stage.root.propose(usersCommand({ type: "revoke-role", user: "watcher", role: "watcher" }));
+  stage.root.put("w/after", "");
+  await stage.world.wait(Promise.all(ends));
+  expect(seen).toEqual([...Array(3).fill("w/before"), ...Array(3).fill("ErrPermission")]);
+});
+
+test("GO-2026-4533, lesson: before a login, a large request is refused unread", async () => {
+  const client = stage.stranger();
+  // These bytes are no command. A server that had read them would say so.
+  const large = new Uint8Array(1 << 20);
+  expect(await stage.status(client.propose(large))).toBe("ErrUnauthenticated");
+  expect(await stage.status(stage.login(passwordOf("app"), client))).toBe("OK");
+  expect(await stage.status(client.propose(large))).toBe("NoKeyValue");
+});
+
+test("lesson: a connection without a login has a deadline", async () => {
+  const stranger = stage.stranger();
+  const { lines } = stage.world.leader!;
+  const closed = () => lines.filter((line) => line.includes("has not logged in")).length;
+  for (let second = 0; second < 12; second++) {
+    await ask(stranger, method.isLeader);
+    await stage.world.run(1000);
+  }
+  expect(closed()).toBeGreaterThan(0);
+  expect(await stage.status(app.get("app/a"))).toBe("OK");
 });

@@ -1,4 +1,5 @@
 import { expect } from "bun:test";
+import { clientEndsOf, KVClient } from "../../src/client/kv-client.ts";
 import type { ServerConfig } from "../../src/config/config.ts";
 import { encodeCommand, usersCommand } from "../../src/kv/command.ts";
 import { nobody, type SessionStamp } from "../../src/kv/command-head.ts";
@@ -42,7 +43,7 @@ export function commandOf(parts: Partial<Transaction> | Operation[], session?: S
   );
 }
 
-/** Whole servers in virtual time, with users on. The clients send single requests, and never retry or log in again. */
+/** Whole servers in virtual time, with users on. Its raw clients send single requests, and never retry or log in again. */
 export class UsersStage {
   readonly world: World;
   /** A connection of the administrator "root". */
@@ -76,6 +77,15 @@ export class UsersStage {
 
   stranger(machine = this.world.leader!): RawClient {
     return new RawClient(this.world, machine);
+  }
+
+  /** The client library, for watches and snapshots. */
+  library(user: string, { address } = this.world.leader!): KVClient {
+    return new KVClient(clientEndsOf([address], this.world), {
+      env: this.world,
+      user,
+      password: `secret of ${user}`,
+    });
   }
 
   async answered(reply: RawReply): Promise<RawReply> {

@@ -6,11 +6,15 @@ import { BackupReader } from "../../src/backup/backup-reader.ts";
 import { BackupWriter } from "../../src/backup/backup-writer.ts";
 import { restoredState } from "../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../src/backup/state-row.ts";
+import { levelCommand, usersCommand } from "../../src/kv/command.ts";
+import { usersLevel } from "../../src/kv/level.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
+import type { UserChange } from "../../src/kv/users/user-change.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";
 import { concatBytes, toHex, toUtf8 } from "../../src/lib/bytes.ts";
 import { MapStore } from "../kv/map-store.ts";
 import { grant, leaseId, put, TimedReplica } from "../kv/timed-replica.ts";
+import { quickHash } from "../server/quick-passwords.ts";
 import { cleanUp, origin, temporaryFolder } from "./folders.ts";
 
 afterAll(cleanUp);
@@ -112,4 +116,30 @@ test("each change of a saved lease or expiry is found", () => {
     database.close();
     expect(() => restored(`${path}2`), change).toThrow("it is damaged");
   }
+});
+
+test("a restored cluster has the users and roles of its backup, and not the keys that sign tokens", () => {
+  const old = timedState();
+  old.apply(levelCommand(usersLevel));
+  const changes: UserChange[] = [
+    { type: "add-user", user: "root", hash: quickHash("a") },
+    { type: "grant-role", user: "root", role: "admin" },
+    { type: "add-role", role: "reader" },
+    {
+      type: "grant-permission",
+      role: "reader",
+      access: "read",
+      range: { start: toUtf8("a"), end: undefined },
+    },
+    { type: "add-signing-key", secret: new Uint8Array(32) },
+    { type: "enable" },
+  ];
+  for (const change of changes) expect(old.apply(usersCommand(change)).status).toBe("OK");
+  const [before, after] = [old.machine.users, restored(save(old)).machine.users];
+  expect([after.meta, after.byName, after.roles, after.signingKeys]).toEqual([
+    before.meta,
+    before.byName,
+    before.roles,
+    [],
+  ]);
 });

@@ -98,6 +98,16 @@ class ProcessNet implements Net {
     }
   }
 
+  holdTo({ host, port }: Address): () => void {
+    const held = [...(this.#sockets as Set<MemorySocket>)].filter(
+      ({ remote }) => remote === `${host}:${port}`,
+    );
+    for (const socket of held) socket.isSilent = true;
+    return () => {
+      for (const socket of held) socket.deliverAgain();
+    };
+  }
+
   die(): void {
     this.#isAlive = false;
     for (const acceptor of this.#acceptors) acceptor.close();
@@ -216,6 +226,11 @@ export class Machine {
   /** While the process is mute, the network holds back all that it sends. Afterwards these bytes arrive. */
   mute(isMute: boolean): void {
     this.#net?.mute(isMute);
+  }
+
+  /** Holds back what the process sends on the connections that it has dialled to `other`, until the result is called. */
+  holdTo(other: Machine): () => void {
+    return this.#net!.holdTo(other.address);
   }
 
   /** Ends the process like SIGTERM. */

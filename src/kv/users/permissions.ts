@@ -13,6 +13,7 @@ export type PlainRequestType =
   | "users-status"
   | "join"
   | "index"
+  | "large-request"
   | "status"
   | "members"
   | "list-users"
@@ -68,6 +69,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
       return rights.mayUseLease("write", request.lease);
     case "renew":
     case "index":
+    case "large-request":
     case "status":
     case "members":
       return rights.is("user");

@@ -7,7 +7,7 @@ export const hashesMax = 128;
 /** One address may use this many of the places of `hashesMax`, so that one attacker cannot take all. */
 export const addressHashesMax = 16;
 /** At most this many logins wait for the check of another password of the same user from the same address. */
-export const followingLoginsMax = 256;
+export const followingLoginsMax = 64;
 /** This many wrong passwords in a row cause no delay, because people mistype. */
 export const freeFailures = 2;
 /** The first delay after wrong passwords, in ms. Each further wrong password doubles it. */
@@ -22,3 +22,5 @@ export const failurePairsMax = 10_000;
 export const auditedRefusalsMax = 50;
 /** At most this many characters wait for a slow audit file. Further records are only counted. */
 export const auditBacklogMax = 4 * 1024 * 1024;
+/** While users are on, a connection may stay this many ms without a login. Idle strangers must not use up connections. */
+export const loginMsMax = 10_000;

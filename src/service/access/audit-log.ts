@@ -40,8 +40,14 @@ export class AuditLog {
   }
 
   refused(fields: Refused): void {
-    if (++this.#second.refusals > auditedRefusalsMax) this.#omitted++;
-    else this.record({ event: "refusal", ...fields });
+    if (this.admitsAnother()) this.record({ event: "refusal", ...fields });
+  }
+
+  /** Counts a record that a stranger can cause. Returns false if this second has had too many: the record is omitted. */
+  admitsAnother(): boolean {
+    const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;
+    if (!hasRoom) this.#omitted++;
+    return hasRoom;
   }
 
   /** Called several times a second. Once a second, reports omitted records and repeats a failed write. */

@@ -63,6 +63,7 @@ export class Gate {
 
   /** Records a permitted request of an administrator in the audit log. */
   record({ login, source }: Asker, request: string, details: object): void {
+    if (login === undefined && this.#audit?.admitsAnother() === false) return;
     this.#audit?.record({
       event: "request",
       request,

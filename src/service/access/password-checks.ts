@@ -81,8 +81,9 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // The right password would have passed above. So this refusal tells that the guess is wrong, and has to count.
-      if (known !== undefined) delays.failed(pair, this.#clock.monotonicMs());
+      // The right password would have passed above. So this refusal tells that the guess is wrong, at no cost. Forget the
+      // digest, or an attacker with many addresses could guess as fast as the network allows.
+      if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }
     const later: PasswordAttempt[] = [];

@@ -1,0 +1,51 @@
+import type { Clock } from "../../env/clock.ts";
+import type { Connection } from "../../rpc/connection.ts";
+import type { ConnectionInfo } from "../connection-info.ts";
+import type { Replies, ReplyTo } from "../replies.ts";
+import { loginMsMax } from "./access-limits.ts";
+import type { Gate } from "./gate.ts";
+
+export type EachClient = (visit: (connection: Connection<ConnectionInfo>) => void) => void;
+
+/** Limits the time and the memory that a client without a valid login can take while users are on. */
+export class Strangers {
+  readonly #clock: Clock;
+  readonly #gate: Gate;
+  readonly #replies: Replies;
+  /** Since when each connection has had no valid login, in monotonic ms. */
+  readonly #sinceMs = new WeakMap<Connection<ConnectionInfo>, number>();
+  #sweptAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, gate: Gate, replies: Replies) {
+    this.#clock = clock;
+    this.#gate = gate;
+    this.#replies = replies;
+  }
+
+  /** Refuses a stranger's large request while it is still arriving. Returns false for any other sender. */
+  refuseLarge(replyTo: ReplyTo): boolean {
+    const { connection } = replyTo;
+    if (connection.context?.purpose !== "client") return false;
+    const problem = this.#gate.refusalOf(
+      { source: connection, login: connection.context.login },
+      { type: "large-request" },
+    );
+    if (problem === undefined) return false;
+    connection.link.requestArrived();
+    this.#replies.refuse(replyTo, problem.status, problem.text);
+    return true;
+  }
+
+  /** Closes the connections that have had no valid login for `loginMsMax`. Does its work once a second at most. */
+  sweep(eachClient: EachClient): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (!this.#gate.isEnabled || nowMs - this.#sweptAtMs < 1000) return;
+    this.#sweptAtMs = nowMs;
+    eachClient((connection) => {
+      const sinceMs = this.#sinceMs.get(connection) ?? nowMs;
+      if (this.#gate.rightsOf(connection.context?.login).is("user")) this.#sinceMs.delete(connection);
+      else if (nowMs - sinceMs < loginMsMax) this.#sinceMs.set(connection, sinceMs);
+      else connection.close(`the client has not logged in within ${loginMsMax} ms`);
+    });
+  }
+}
