@@ -68,6 +68,16 @@ canaries: $(STAMP) ## How many seeds the simulator needs to find each deliberate
 fuzz: $(STAMP) ## Random bytes into everything that reads bytes: SECONDS=60 for each target, TARGET=name for one
 	@$(BUN) test/fuzz/main.ts $(TARGET) --seconds $(or $(SECONDS),60)
 
+.PHONY: fuzz-http bench-http
+SCHEMATHESIS ?= $(CURDIR)/node_modules/.schemathesis/bin/schemathesis
+
+$(SCHEMATHESIS): | $(STAMP)
+	python3 -m venv node_modules/.schemathesis
+	node_modules/.schemathesis/bin/pip install --quiet schemathesis==4.32.5
+
+fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI document, by Schemathesis (needs Python): MINUTES=10, SEED=n
+	@$(BUN) test/http/fuzz-main.ts $(SCHEMATHESIS)
+
 chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file
 	@test/chaos/in-own-network $(BUN) test/chaos/main.ts
 
@@ -125,6 +135,9 @@ bench-watch: dist/kvraft ## Idle watches, and 1000 watches of one prefix: ROUNDS
 
 bench-scrapes: dist/kvraft ## The processor time of a scrape of /metrics
 	$(BUN) test/bench/scrapes.ts
+
+bench-http: dist/kvraft ## 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
+	@$(BUN) test/bench/http.ts $(SECONDS)
 
 bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
 	@$(BUN) test/bench/locks.ts

@@ -5,6 +5,7 @@ import { configTarget } from "./config.ts";
 import { connectionTarget } from "./connection.ts";
 import { framesTarget } from "./frames.ts";
 import type { FuzzTarget } from "./fuzzer.ts";
+import { httpHeadTarget } from "./http-head.ts";
 import { identityTarget } from "./identity.ts";
 import { impostorTarget } from "./impostor.ts";
 import { messagesTarget } from "./messages.ts";
@@ -28,6 +29,7 @@ export const targets: readonly FuzzTarget[] = [
   sqliteTarget,
   tableBlocksTarget,
   configTarget,
+  httpHeadTarget,
   quotingTarget,
   wordsTarget,
   argumentsTarget,
