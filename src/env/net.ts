@@ -46,6 +46,8 @@ export interface Socket {
    * handler never gets data: write a last message, and close. The caller sets the deadline.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
+  /** Whether the other side is the HTTP port of this process, which has checked the certificate of its own client. */
+  readonly isInProcess?: boolean;
   /** Whether a TLS handshake has succeeded. */
   readonly isEncrypted?: boolean;
   /** The certificate of the other side, only if it was verified. */

@@ -71,3 +71,13 @@ export const tlsStartBytes = 3;
 export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;
 }
+
+/** Returns why an open connection with this certificate must end after a reload, or undefined. */
+export function problemOfTrust(
+  files: ReloadableTls | undefined,
+  certificate: Certificate | undefined,
+): string | undefined {
+  if (certificate === undefined)
+    return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
+  return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
+}

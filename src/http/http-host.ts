@@ -3,6 +3,7 @@ import type { Limits, LogLevel } from "../config/config.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net.ts";
+import type { ReloadableTls } from "../env/tls.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
@@ -13,6 +14,7 @@ import type { CallResult } from "../rpc/pending-calls.ts";
 export interface HttpHost {
   readonly env: Pick<Env, "clock" | "net">;
   readonly settings: HttpSettings;
+  readonly tls: ReloadableTls | undefined;
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "clientBytes">;
   readonly log: (level: LogLevel, line: string) => void;
   readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };

@@ -22,12 +22,12 @@ export class HttpServer {
 
   /** Listens on the port. Throws a KvraftError when this is not possible. */
   constructor(host: HttpHost) {
-    const { env, settings, limits, log } = host;
+    const { env, settings, limits, log, tls } = host;
     this.#host = host;
     this.#turns = new TurnBudget(env.clock);
     this.#admission = new RequestAdmission(host);
     this.#listener = new HttpListener({
-      ...{ env, log, address: settings.listen, turns: this.#turns },
+      ...{ env, log, tls, address: settings.listen, turns: this.#turns },
       connectionsMax: host.gateway.connectionsMax,
       answered: (status) => host.monitor.httpAnswered(status),
       bytesMax: limits.clientBytes,

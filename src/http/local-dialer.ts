@@ -30,6 +30,7 @@ class LocalSocket implements Socket {
   readonly remote: string;
   /** The bytes never leave the process, so a port that demands TLS accepts them. */
   readonly isEncrypted = true;
+  readonly isInProcess = true;
   handler: SocketHandler | undefined;
   readonly #clock: Clock;
   #other: LocalSocket = this;

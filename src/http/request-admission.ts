@@ -28,12 +28,12 @@ export class RequestAdmission {
 
   /** Returns the user of the request, or rejects with an HttpError. The service checks the user's permissions later. */
   async admit(head: RequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
-    const { gateway, settings, address } = this.#host;
+    const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head);
     const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
     // With users or TLS, a page under a foreign name lacks the password or fails the check of the certificate.
-    if (isApi && !gateway.usersAreOn)
+    if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
     if (login === undefined && gateway.usersAreOn)
@@ -50,7 +50,7 @@ export class RequestAdmission {
   async identify(headers: RequestHead["headers"], exchange: Exchange): Promise<LoggedIn | undefined> {
     const header = headers.get("authorization");
     if (header !== undefined) return this.logIn(parseAuthorization(header), exchange);
-    return undefined;
+    return exchange.socket.certificate && this.logIn({ type: "certificate" }, exchange);
   }
 
   async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
@@ -58,11 +58,15 @@ export class RequestAdmission {
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
-    this.#host.gateway.logIn(credential, { remote: socket.remote }, (verdict) => {
-      if ("login" in verdict) resolve(verdict);
-      else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));
-      else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
-    });
+    this.#host.gateway.logIn(
+      credential,
+      { remote: socket.remote, certificateName: socket.certificate?.name },
+      (verdict) => {
+        if ("login" in verdict) resolve(verdict);
+        else if (verdict.status === "ErrUnauthenticated") reject(unauthenticated(verdict.text));
+        else reject(new HttpError(503, verdict.status, verdict.text, "not-done"));
+      },
+    );
     try {
       return await promise;
     } finally {

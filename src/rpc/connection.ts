@@ -54,7 +54,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
   /** What TLS has found out about the peer. */
-  readonly socket: Pick<Socket, "isEncrypted" | "certificate">;
+  readonly socket: Pick<Socket, "isEncrypted" | "isInProcess" | "certificate">;
   /** The cluster key that the peer has proven to know. */
   key: ClusterKey | undefined = undefined;
 

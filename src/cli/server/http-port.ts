@@ -24,13 +24,15 @@ export function openHttpPort(
   const port = new HttpServer({
     ...{ env, limits, log, address, gateway, monitor, parseTransaction },
     settings: http,
+    tls: server.security.tls,
     build: buildOfProgram(),
     saveBackup: saveInThread,
   });
   void server.stopped.then(() => port.close());
+  const protocol = server.security.tls ? "HTTPS" : "HTTP";
   log(
     "info",
-    `serves HTTP on ${formatAddress(http.listen)}, for up to ${gateway.connectionsMax} connections`,
+    `serves ${protocol} on ${formatAddress(http.listen)}, for up to ${gateway.connectionsMax} connections`,
   );
   return port;
 }

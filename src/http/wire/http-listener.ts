@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../../env/clock.ts";
 import type { Acceptor, Net, Socket } from "../../env/net.ts";
+import { problemOfTrust, type ReloadableTls } from "../../env/tls.ts";
 import type { Address } from "../../lib/address.ts";
 import { HeldBytes } from "../../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
@@ -14,6 +15,7 @@ import type { TurnBudget } from "./turn-budget.ts";
 export interface HttpListenerOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly address: Address;
+  readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
   readonly connectionsMax: number;
   /** The memory for the requests and responses of all connections together. */
@@ -44,6 +46,7 @@ export class HttpListener implements StreamOwner {
     this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
     this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
     this.#acceptor = env.net.listen(address.host, address.port, (socket) => this.#accept(socket));
+    options.tls?.onChange(() => this.#closeUntrusted());
     this.#closeOverdue();
   }
 
@@ -71,6 +74,9 @@ export class HttpListener implements StreamOwner {
   #accept(socket: Socket): SocketStream {
     const stream = new SocketStream(socket, this);
     this.#streams.add(stream);
+    const { tls } = this.#options;
+    if (tls !== undefined)
+      socket.acceptTls?.(tls.context, (problem) => stream.refuse(this.#refusal(socket, 403, problem)));
     this.#serve(stream).catch((error: unknown) => {
       if (!(error instanceof ClientGone)) this.#logBug(error);
       stream.terminate();
@@ -106,7 +112,18 @@ export class HttpListener implements StreamOwner {
 
   async #responseOf(exchange: Exchange): Promise<HttpResponse> {
     try {
-      return await this.#options.answer(await exchange.readHead(), exchange);
+      const head = await exchange.readHead();
+      const { socket } = exchange;
+      if (this.#options.tls !== undefined && socket.isEncrypted !== true)
+        throw this.#refusal(
+          socket,
+          400,
+          "this port uses TLS, and the client does not; begin the URL with https://",
+        );
+      // A handshake may have begun before a reload, and ended after it.
+      const problem = this.#problemOfTrust(socket);
+      if (problem !== undefined) throw this.#refusal(socket, 403, problem);
+      return await this.#options.answer(head, exchange);
     } catch (error) {
       if (error instanceof HttpError) return error.response;
       if (error instanceof ClientGone) throw error;
@@ -114,6 +131,22 @@ export class HttpListener implements StreamOwner {
       this.#logBug(error);
       return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
         .response;
+    }
+  }
+
+  #refusal({ remote }: Socket, status: number, problem: string): HttpError {
+    this.#warnings.tell(`Refused the HTTP connection from ${remote}: ${problem}`, problem);
+    return new HttpError(status, "Tls", `Cannot accept the connection: ${problem}`);
+  }
+
+  #problemOfTrust({ isEncrypted, certificate }: Socket): string | undefined {
+    return isEncrypted ? problemOfTrust(this.#options.tls, certificate) : undefined;
+  }
+
+  #closeUntrusted(): void {
+    for (const stream of this.#streams) {
+      const text = this.#problemOfTrust(stream.socket);
+      if (text !== undefined) stream.terminate({ text });
     }
   }
 

@@ -27,6 +27,7 @@ export class SocketStream implements SocketHandler, Holder {
   readonly #owner: StreamOwner;
   readonly #output = new ByteQueue();
   readonly #inputEnd = new AbortController();
+  #refusal: Error | undefined;
   #requestBytes = 0;
   #isClosed = false;
   #isPaused = false;
@@ -51,9 +52,16 @@ export class SocketStream implements SocketHandler, Holder {
     if (this.#isPaused) this.socket.resume?.();
     this.#isPaused = false;
     while (this.input.length === length) {
+      if (this.#refusal !== undefined) throw this.#refusal;
       if (this.signal.aborted) throw new ClientGone();
       await this.#wait(deadlineMs);
     }
+  }
+
+  /** Makes `more` reject with `error`. The task can still write. */
+  refuse(error: Error): void {
+    this.#refusal = error;
+    this.#wake?.();
   }
 
   /** Queues bytes, which leave at the end of the turn. Throws ClientGone. */

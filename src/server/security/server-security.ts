@@ -3,6 +3,7 @@ import type { Timer } from "../../env/clock.ts";
 import type { Env } from "../../env/env.ts";
 import { readGivenFile } from "../../env/read-given-file.ts";
 import type { Certificate } from "../../env/tls.ts";
+import { problemOfTrust } from "../../env/tls.ts";
 import { TlsFiles } from "../../env/tls-files.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Member } from "../../replica/members/members.ts";
@@ -96,7 +97,7 @@ export class ServerSecurity {
 
   /** Returns why a connection that has passed its `PortGuard` may not say this hello, or undefined. */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
-    if (role === "client") return problemOfTrust(this.tls, connection);
+    if (role === "client") return this.#problemOfClient(connection);
     if (this.tls !== undefined && !this.authenticatesPeers)
       return "this server uses TLS for clients, and takes no members until it has peerTls or clusterKey";
     return this.#problemOfPeer(connection, nodeId);
@@ -147,7 +148,13 @@ export class ServerSecurity {
     const { certificate } = link.socket;
     if (certificate?.isForServers !== true) return "the certificate is not that of a server";
     const member = this.#server?.members().find((each) => each.nodeId === nodeId);
-    return problemOfTrust(this.#peerTls, link) ?? (member && problemOfName(certificate, member));
+    return (
+      problemOfTrust(this.#peerTls, link.socket.certificate) ?? (member && problemOfName(certificate, member))
+    );
+  }
+
+  #problemOfClient({ socket }: Link): string | undefined {
+    return socket.isInProcess ? undefined : problemOfTrust(this.tls, socket.certificate);
   }
 
   #reloadLater(): void {
@@ -160,7 +167,7 @@ export class ServerSecurity {
 
   #reload(isAsked: boolean): void {
     if (this.#hasChanged("tls", this.tls, isAsked))
-      this.#server?.each("client", (link) => this.#drop(link, problemOfTrust(this.tls, link)));
+      this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
     if (this.#hasChanged("peerTls", this.#peerTls, isAsked)) this.recheckPeers();
     if (this.#hasChanged("clusterKey", this.#keys, isAsked)) this.recheckPeers();
   }
@@ -206,12 +213,6 @@ export class ServerSecurity {
           `A certificate of ${use} is valid only until ${timeOf(notAfterMs)}; issue a new one`,
         );
   }
-}
-
-function problemOfTrust(files: TlsFiles | undefined, { socket: { certificate } }: Link): string | undefined {
-  if (certificate === undefined)
-    return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
-  return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
 }
 
 function problemOfOwn(
