@@ -65,8 +65,10 @@ interface ServerMonitor {
   httpAnswered(status: number): void;
 }
 
-/** Runs a transaction. Resolves with a function that returns the result as `kvraft txn -o json` prints it. */
-export type ParsedTransaction = (client: KVClient) => Promise<() => { readonly revision: number }>;
+/** Runs a transaction. `json` returns the result as `kvraft txn -o json` prints it. */
+export type ParsedTransaction = (
+  client: KVClient,
+) => Promise<{ readonly revision: number; readonly json: () => object }>;
 
 export interface BackupFile {
   readonly bytes: number;

@@ -27,6 +27,10 @@ export const sweepEveryMs = 1_000;
 
 /** After this many milliseconds of a turn of the event loop, further parsing and encoding waits for the next turn. */
 export const turnMsMax = 2;
+/** A step with at most this many bytes of input is short. The head of an ordinary request fits. */
+export const shortStepBytesMax = 2048;
+/** One step encodes about this many characters of JSON, which takes up to 2 ms. */
+export const jsonPieceLength = 128 * 1024;
 
 /** The time limit of a call to the cluster, in ms. It outlasts several elections. */
 export const callMsMax = 5_000;

@@ -60,7 +60,10 @@ export class HttpServer {
     const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
     const { route, ofPath } = findRoute(head);
     const login = await admission.admit(head, exchange, route.isPublic === true);
-    const given = await turns.run(() => parseParameters(ofPath, head.query, route.query ?? []));
+    const given = await turns.run(
+      () => parseParameters(ofPath, head.query, route.query ?? []),
+      head.path.length + head.query.length,
+    );
     this.#checkKey(given);
     const body = await exchange.readBody(
       route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax,

@@ -6,7 +6,6 @@ import { readFileSync } from "node:fs";
 import { Cluster } from "../e2e/cluster.ts";
 import { startWithHttp } from "../e2e/http-cluster.ts";
 import { until } from "../e2e/wait.ts";
-import { type LoadConnection, runLoad } from "./load.ts";
 import { cpuMsOf } from "./processes.ts";
 
 const seconds = Number(process.argv[2] ?? 20);
@@ -24,54 +23,47 @@ const client = cluster.client({ timeoutMs: 60_000 });
 const puts = new Map(Array.from({ length: keyCount }, (_, n) => [keyOf(n), 1]));
 for (const key of puts.keys()) await client.put(key, value);
 
-const natives = Array.from({ length: clientCount }, (_, n): LoadConnection => {
-  const own = cluster.client();
-  return {
-    send: (done) =>
-      void own.put(`native/${n}`, value).then(
-        () => done(true),
-        () => done(false),
-      ),
-    close() {},
-  };
-});
+const natives = Array.from({ length: clientCount }, () => cluster.client());
 
-async function native(label: string): Promise<number> {
-  const { perSecond, p99Ms, failures, operations } = await runLoad(natives, seconds);
-  console.log(`${label}: ${perSecond.toFixed(0)} puts/s, p99 ${p99Ms.toFixed(1)} ms`);
-  if (failures > 0) problems.push(`${failures} native puts have failed`);
-  return operations;
-}
-
-/** Half of the loops put, and the others get. Returns the number of requests. */
-async function curls(label: string): Promise<number> {
+/** Repeats `step` in `count` loops. A step adds the duration of each request, in ms. Returns the number of requests. */
+async function measure(
+  label: string,
+  count: number,
+  step: (n: number, times: number[]) => Promise<void>,
+): Promise<number> {
   const startMs = performance.now();
   const times: number[] = [];
   const loop = async (n: number) => {
+    while (performance.now() - startMs < seconds * 1000) await step(n, times);
+  };
+  await Promise.all(Array.from({ length: count }, (_, n) => loop(n)));
+  const perSecond = (times.length * 1000) / (performance.now() - startMs);
+  const p99Ms = Float64Array.from(times).sort()[Math.floor(times.length * 0.99)]!;
+  console.log(`${label}: ${perSecond.toFixed(0)} requests/s, p99 ${p99Ms.toFixed(1)} ms`);
+  return times.length;
+}
+
+function native(label: string): Promise<number> {
+  return measure(label, clientCount, async (n, times) => {
+    const sentMs = performance.now();
+    await natives[n]!.put(`native/${n}`, value).catch(() => problems.push("a native put has failed"));
+    times.push(performance.now() - sentMs);
+  });
+}
+
+/** Half of the loops put, and the others get. */
+function curls(label: string): Promise<number> {
+  return measure(label, loopCount, async (n, times) => {
     const [key, isPut] = [keyOf(n), n < keyCount];
     const targets = new Array<string>(requestsPerCurl).fill(`${urls[n % urls.length]}/v1/kv/${key}`);
-    const command = [
-      "curl",
-      "-s",
-      "-w",
-      "%{stderr}%{http_code} %{time_total}\n",
-      ...(isPut ? ["-XPUT", "-d", value] : []),
-    ];
-    while (performance.now() - startMs < seconds * 1000) {
-      const { stderr } = Bun.spawn([...command, ...targets], { stdout: "ignore", stderr: "pipe" });
-      for (const line of (await new Response(stderr).text()).trim().split("\n")) {
-        times.push(Number(line.slice(4)) * 1000);
-        if (!line.startsWith("200")) problems.push(`curl got the status ${line.slice(0, 3)}`);
-        else if (isPut) puts.set(key, puts.get(key)! + 1);
-      }
+    const flags = ["-sw", "%{stderr}%{http_code} %{time_total}\n", ...(isPut ? ["-XPUT", "-d", value] : [])];
+    const { stderr } = Bun.spawn(["curl", ...flags, ...targets], { stdout: "ignore", stderr: "pipe" });
+    for (const line of (await new Response(stderr).text()).trim().split("\n")) {
+      times.push(Number(line.slice(4)) * 1000);
+      if (!line.startsWith("200")) problems.push(`curl got the status ${line.slice(0, 3)}`);
+      else if (isPut) puts.set(key, puts.get(key)! + 1);
     }
-  };
-  await Promise.all(Array.from({ length: loopCount }, (_, n) => loop(n)));
-  const p99Ms = times.sort((a, b) => a - b)[Math.floor(times.length * 0.99)]!;
-  console.log(
-    `${label}: ${((times.length * 1000) / (performance.now() - startMs)).toFixed(0)} requests/s, p99 ${p99Ms.toFixed(1)} ms`,
-  );
-  return times.length;
+  });
 }
 
 let eventCount = 0;

@@ -99,6 +99,16 @@ test("a page ends after a mebibyte", async () => {
   expect([records.length, more]).toEqual([2, true]);
 });
 
+test("large JSON comes in pieces, which may cut through a character", async () => {
+  const value = `\0${"😀".repeat(70_000)}"`;
+  const revision = await putAll(["wide"], value);
+  const list = await world.ask("GET /v1/kv?prefix=wide");
+  expect(list.received).toContain("\\ud83d\r\n");
+  const stream = await world.send(`GET /v1/watch?key=wide&from=${revision}`).has("}\n\r\n1\r\n\n");
+  expect([list.json.records[0].value === value, stream.events[0].value === value]).toEqual([true, true]);
+  stream.socket!.terminate();
+});
+
 test("a transaction has the JSON of kvraft txn", async () => {
   const body =
     '{"if":[{"type":"missing","key":"t"}],"then":[{"type":"put","key":"t","valueHex":"ff"}],"else":[{"type":"get","key":"t"}]}';

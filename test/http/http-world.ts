@@ -103,7 +103,9 @@ export class RawHttp {
   }
 
   get body(): string {
-    return this.received.slice(this.received.indexOf("\r\n\r\n") + 4);
+    const body = this.received.slice(this.received.indexOf("\r\n\r\n") + 4);
+    // Only JSON and events come in chunks, and they contain no CR.
+    return this.header("Transfer-Encoding") ? body.replaceAll(/(^|\r\n)[\da-f]+\r\n/g, "") : body;
   }
 
   get json() {
@@ -112,7 +114,9 @@ export class RawHttp {
 
   /** The complete events of a stream that are changes. */
   get events() {
-    const matches = this.received.matchAll(/\r\nid: (\S+)\ndata: (.*)\n\n/g);
+    const matches = Buffer.from(this.body, "latin1")
+      .toString()
+      .matchAll(/\n\nid: (\S+)\ndata: (.*)(?=\n\n)/g);
     return [...matches].map(([, id, data]) => ({ id, ...JSON.parse(data!) }));
   }
 

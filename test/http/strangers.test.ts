@@ -116,7 +116,7 @@ test("unfinished bodies together cannot hold more than limits.clientBytes", asyn
   expect(await world.statusOf("GET /readyz")).toBe(200);
 });
 
-test("steps beyond the time of a turn wait for later turns, in order", async () => {
+test("steps beyond the time of a turn wait for later turns, in order, but a short step passes them", () => {
   const [done, turnEnds]: [number[], (() => void)[]] = [[], []];
   const after = () => ({ cancel() {} });
   const turns = new TurnBudget({
@@ -129,4 +129,6 @@ test("steps beyond the time of a turn wait for later turns, in order", async () 
   expect(done).toEqual([0, 1]);
   turnEnds.shift()!();
   expect(done).toEqual([0, 1, 2, 3]);
+  void turns.run(() => done.push(9), 100);
+  expect(done).toEqual([0, 1, 2, 3, 9]);
 });

@@ -49,9 +49,10 @@ function parseTransaction(json: Bytes): ParsedTransaction {
   const transaction = parseJson(json, settings, undefined);
   return async (client) => {
     const { revision, ...done } = await runTransaction(client, transaction);
-    return () => {
+    const json = () => {
       const { branch, results } = resultFields(settings, transaction, done);
       return { branch, revision, results };
     };
+    return { revision, json };
   };
 }

@@ -4,6 +4,7 @@ import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { badRequest, HttpError, quoted } from "../http-error.ts";
 import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { largeJsonResponse } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 const ofKey = { path: "/v1/kv/{key}", headers: ["If-Match", "If-None-Match"] } as const;
@@ -126,17 +127,15 @@ async function deleteKey(call: ApiCall): Promise<HttpResponse> {
   return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
 }
 
-async function transaction({ host, client, body, turns }: ApiCall): Promise<HttpResponse> {
+async function transaction(call: ApiCall): Promise<HttpResponse> {
+  const { host, client, body, turns } = call;
   const run = await turns
     .run(() => host.parseTransaction(body))
     .catch((error: unknown) => {
       throw error instanceof KvraftError ? new HttpError(400, "BadRequest", error.message) : error;
     });
-  const resultOf = await run(client);
-  return turns.run(() => {
-    const result = resultOf();
-    return jsonResponse(result, 200, { "Kvraft-Revision": `${result.revision}` });
-  });
+  const { revision, json } = await run(client);
+  return largeJsonResponse(call, json, { "Kvraft-Revision": `${revision}` });
 }
 
 /** The revisions of a conditional header. `*` stands for any revision of a key that exists. */

@@ -5,6 +5,7 @@ import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../http-error.ts";
 import { listBytesMax } from "../http-limits.ts";
 import { type HttpResponse, jsonResponse } from "../wire/response.ts";
+import { largeJsonResponse } from "./large-json.ts";
 import { ListPage } from "./list-page.ts";
 import type { ApiCall, Route } from "./route.ts";
 
@@ -40,11 +41,12 @@ export const leaseRoutes: readonly Route[] = [
     name: "showLease",
     summary: "Show a lease with its keys",
     responses: { 200: "Lease" },
-    answer: async ({ client, given, turns }) => {
-      const lease = (await client.leases.show(given.id!)) ?? noLease();
-      return turns.run(() =>
-        jsonResponse({ ...lease, keys: lease.keys.map((key) => jsonField("key", key)) }),
-      );
+    answer: async (call) => {
+      const lease = (await call.client.leases.show(call.given.id!)) ?? noLease();
+      return largeJsonResponse(call, () => ({
+        ...lease,
+        keys: lease.keys.map((key) => jsonField("key", key)),
+      }));
     },
   },
   {

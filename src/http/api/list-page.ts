@@ -1,5 +1,6 @@
 import { listBytesMax, listRowsDefault } from "../http-limits.ts";
-import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
+import type { HeaderFields, HttpResponse } from "../wire/response.ts";
+import { largeJsonResponse } from "./large-json.ts";
 import type { ApiCall } from "./route.ts";
 
 /** About how many bytes of memory a row takes besides its key and its value. */
@@ -31,6 +32,6 @@ export class ListPage<Row> {
 
   /** Encodes the result of `fields`, and the field `more`, when the turn has time for it. */
   response(fields: () => object, headers: HeaderFields = {}): Promise<HttpResponse> {
-    return this.#call.turns.run(() => jsonResponse({ ...fields(), more: this.more }, 200, headers));
+    return largeJsonResponse(this.#call, () => ({ ...fields(), more: this.more }), headers);
   }
 }

@@ -7,13 +7,15 @@
  * Example: three changes at revision 7 have the ids 7.1, 7.2 and 7. All members keep the changes in the same order, so an
  * id is valid on each of them.
  */
+
 import type { Watch, WatchUpdate } from "../../client/kv-client.ts";
 import { eventJson } from "../../client/record-json.ts";
 import type { Timer } from "../../env/clock.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError, httpErrorOf, quoted } from "../http-error.ts";
 import { callMsMax, keepAliveEveryMs } from "../http-limits.ts";
-import type { HttpResponse } from "../wire/response.ts";
+import type { BodyStream, HttpResponse } from "../wire/response.ts";
+import { isOnePiece, jsonLineStream } from "./large-json.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const watchRoute: Route = {
@@ -28,8 +30,8 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Streams with the same keys get the same updates from their client, so each change is encoded only once. */
-const encoded = new WeakMap<WatchUpdate, Bytes[]>();
+/** Streams with the same keys get the same updates from their client, so an update with one change is encoded once. */
+const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
   readonly #call: ApiCall;
@@ -78,9 +80,12 @@ class EventStream {
       for await (const update of this.#watch) {
         const { revision, events } = update;
         if (events.length === 0) await write(progress(Math.max(before, revision)));
-        this.#call.exchange.hold(sizeOf(update));
-        for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++)
-          await write(await this.#call.turns.run(() => encode(update, at)));
+        const bytes = sizeOf(update);
+        for (let at = revision === before + 1 ? this.#received : 0; at < events.length; at++) {
+          this.#call.exchange.hold(bytes);
+          const event = await this.#call.turns.run(() => encode(this.#call, update, at));
+          await (typeof event === "function" ? event(write) : write(event));
+        }
         this.#call.exchange.hold(0);
       }
     } catch (error) {
@@ -126,11 +131,19 @@ function sizeOf({ events }: WatchUpdate): number {
   return bytes;
 }
 
-function encode(update: WatchUpdate, at: number): Bytes {
+function encode(call: ApiCall, update: WatchUpdate, at: number): Bytes | BodyStream {
   const { revision, events } = update;
-  const all = encoded.get(update) ?? [];
-  encoded.set(update, all);
-  const id = at === events.length - 1 ? revision : `${revision}.${at + 1}`;
-  all[at] ??= toUtf8(`id: ${id}\ndata: ${JSON.stringify(eventJson(events[at]!))}\n\n`);
-  return all[at];
+  const known = encoded.get(update);
+  if (known !== undefined) return known;
+  const start = `id: ${at === events.length - 1 ? revision : `${revision}.${at + 1}`}\ndata: `;
+  const json = eventJson(events[at]!);
+  if (!isOnePiece(json))
+    return async (write) => {
+      await write(toUtf8(start));
+      await jsonLineStream(call, json)(write);
+      await write(toUtf8("\n"));
+    };
+  const bytes = toUtf8(`${start}${JSON.stringify(json)}\n\n`);
+  if (events.length === 1) encoded.set(update, bytes);
+  return bytes;
 }

@@ -73,7 +73,7 @@ export class Exchange {
         "ErrTooLarge",
         `Cannot read the request: its head has more than ${headBytesMax} bytes`,
       );
-    this.#head = await this.#turns.run(() => parseRequestHead(text));
+    this.#head = await this.#turns.run(() => parseRequestHead(text), text.length);
     this.#isRead = this.#head.bodyBytes === 0;
     return this.#head;
   }
