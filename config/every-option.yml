@@ -7,6 +7,7 @@
 # and the flag --me overrides both. A server whose environment has KVRAFT_SERVERS and KVRAFT_ME needs no file.
 
 # This server's place in the list below, from 0. The only key that differs between the servers.
+# With "me: hostname" the server takes the entry whose name or ip is the host name of its machine.
 me: 0
 
 # All servers of the cluster, in the same order on each of them. 3 servers survive the failure of 1, 5 of 2, 7 of 3.

@@ -13,6 +13,7 @@ import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
 import { exitStatus, exitStatusOf } from "./exit-status.ts";
 import { generalHelp, helpCommand, helpOn } from "./help.ts";
+import { initCommand } from "./init/init.ts";
 import { electCommand } from "./lock/elect.ts";
 import { lockCommand } from "./lock/lock.ts";
 import { completionCommand } from "./manual/completion.ts";
@@ -27,7 +28,7 @@ import { printVersion, versionCommand } from "./version.ts";
 
 /** All commands, in the order of the help text. */
 export const groups: readonly CommandGroup[] = [
-  { title: "Start", commands: [devCommand, serverCommand, replCommand] },
+  { title: "Start", commands: [devCommand, initCommand, serverCommand, replCommand] },
   { title: "Keys and values", commands: keyCommands },
   { title: "Expiry, leases and locks", commands: [...lifetimeCommands, lockCommand, electCommand] },
   { title: "Cluster", commands: [...clusterCommands, benchCommand] },

@@ -2,6 +2,7 @@ import type { Address } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { type ClientConfig, defaultTimeoutMs, type ListedServer, timeoutRangeMs } from "./config.ts";
 import { GivenSettings } from "./given-settings.ts";
+import { byHostName } from "./own-place.ts";
 import { readClusterId, readDuration } from "./scalars.ts";
 import { readClientTls } from "./security-settings.ts";
 import { parseServerConfig, serverKeys } from "./server-config.ts";
@@ -17,7 +18,10 @@ export function parseClientConfig(text: string, fileName: string): ClientConfig 
   const problems = new Problems(fileName);
   const file = parseMapping(text, problems, "a mapping with the key servers");
   if (serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key))) {
-    const given = new GivenSettings({}, new Map(file.has("me") ? [] : [["me", "0"]]));
+    const given = new GivenSettings(
+      {},
+      new Map(file.has("me") && file.get("me")?.scalar !== byHostName ? [] : [["me", "0"]]),
+    );
     const { servers } = parseServerConfig(text, fileName, given).config;
     return { servers: servers.map(addressOf), clusterId: undefined, timeoutMs: defaultTimeoutMs };
   }

@@ -14,11 +14,11 @@ import {
   type LogLevel,
   peerAddressOf,
   type ServerConfig,
-  serversMax,
   type Timings,
 } from "./config.ts";
 import { GivenSettings } from "./given-settings.ts";
 import { readHttp } from "./http-settings.ts";
+import { readOwnPlace } from "./own-place.ts";
 import { putOverheadBytes } from "./reload.ts";
 import { type Range, readDuration, readListen, readPath, readSize, readWhole, readWord } from "./scalars.ts";
 import { readSecurity } from "./security-settings.ts";
@@ -42,7 +42,7 @@ export function parseServerConfig(
   const file = parseMapping(text, problems, "a mapping with the keys me and servers", given);
   file.allowOnly(serverKeys, { loglevel: "logLevel" });
   const { servers, count } = readServers(file);
-  const me = readWhole(file, "me", { min: 0, max: Math.max(0, (count ?? serversMax) - 1) });
+  const me = readOwnPlace(file, { servers, count }, given.hostName);
   const listen = readListen(file, "listen");
   const peerListen = readPeerListen(file, servers?.[me ?? -1]);
   const http = readHttp(file);

@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { configBytesMax, type ServerConfig } from "../../config/config.ts";
 import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
@@ -45,7 +46,7 @@ export async function readServerConfig(
   warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
 ): Promise<ServerConfig> {
   const text = path === undefined ? undefined : await textOf(context, path);
-  const given = new GivenSettings({ ...context.environment }, flags);
+  const given = new GivenSettings({ ...context.environment }, flags, hostname());
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);
   return config;

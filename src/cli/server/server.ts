@@ -9,6 +9,7 @@ import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
 import { printDone } from "../output.ts";
 import { ServerLog } from "./log.ts";
+import { notifySystemd } from "./notify-systemd.ts";
 import { checkSource, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
 
@@ -157,6 +158,7 @@ async function runServer(
     await serveHttp(server, config, log);
     reload.serve(server);
     stopRequest.serve(server);
+    void notifySystemd((line) => log("warn", line));
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);

@@ -1,0 +1,76 @@
+#!/bin/sh
+# Installs kvraft from a release, after it has verified the archive.
+set -eu
+
+usage='Usage: install.sh [--prefix FOLDER] [--sha256 SUM] RELEASE
+
+RELEASE is the https address or the folder that has the archives and SHA256SUMS.
+  --prefix FOLDER  install as FOLDER/bin/kvraft (default: /usr/local)
+  --sha256 SUM     the checksum of the file SHA256SUMS, from a source that you trust'
+
+fail() {
+  echo "Cannot install kvraft: $1" >&2
+  exit "${2:-1}"
+}
+
+fetch() {
+  case $release in
+    https://*) curl --fail --silent --show-error --location --proto '=https' --output "$work/$1" "$release/$1" ;;
+    *://*) fail "$release is no https address and no folder" 2 ;;
+    *) cp "$release/$1" "$work/$1" ;;
+  esac || fail "$release/$1 cannot be read"
+}
+
+verify() {
+  found=$(sha256sum < "$work/$1" | cut -d ' ' -f 1)
+  [ "$found" = "$2" ] || fail "the checksum of $1 is $found, wanted $2; nothing was installed"
+}
+
+target_of_machine() {
+  processor=$(uname -m | sed 's/x86_64/x64/; s/aarch64/arm64/')
+  if ldd --version 2>&1 | grep -q musl; then processor=$processor-musl; fi
+  echo "$(uname -s | tr '[:upper:]' '[:lower:]')-$processor"
+}
+
+main() {
+  prefix=/usr/local release='' trusted_sum=''
+  while [ $# -gt 0 ]; do
+    case $1 in
+      --prefix | --sha256)
+        [ -n "${2:-}" ] || fail "$1 needs a value" 2
+        if [ "$1" = --prefix ]; then prefix=$2; else trusted_sum=$2; fi
+        shift
+        ;;
+      -h | --help) echo "$usage" && exit ;;
+      -*) fail "$1 is no flag; see install.sh --help" 2 ;;
+      *) release=${1%/} ;;
+    esac
+    shift
+  done
+  [ -n "$release" ] || { echo "$usage" >&2 && exit 2; }
+
+  work=$(mktemp -d)
+  new=$prefix/bin/.kvraft.$$
+  trap 'rm -rf "$work" "$new"' EXIT
+  trap 'exit 1' HUP INT TERM
+
+  fetch SHA256SUMS
+  [ -z "$trusted_sum" ] || verify SHA256SUMS "$trusted_sum"
+  target=$(target_of_machine)
+  line=$(grep -E -m 1 "^[0-9a-f]{64}  kvraft-[0-9A-Za-z.-]+-$target\.tar\.gz\$" "$work/SHA256SUMS") ||
+    fail "the release has no archive for $target; see its TARGETS.txt"
+  archive=${line##* }
+  fetch "$archive"
+  verify "$archive" "${line%% *}"
+
+  # The rename replaces the binary in one step, also while a server runs it.
+  { mkdir -p "$prefix/bin" && touch "$new"; } || fail "$prefix/bin cannot be written; use sudo, or --prefix ~/.local"
+  tar -xzOf "$work/$archive" "${archive%.tar.gz}/kvraft" > "$new" || fail "$archive cannot be unpacked"
+  chmod 755 "$new"
+  version=$("$new" version) || fail "the binary does not start on this machine (Alpine needs: apk add libstdc++)"
+  mv -f "$new" "$prefix/bin/kvraft"
+  echo "Installed $version as $prefix/bin/kvraft"
+}
+
+# Nothing runs before this line, so half a download of this script does nothing.
+main "$@"

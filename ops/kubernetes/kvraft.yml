@@ -1,0 +1,143 @@
+# Three servers in the namespace kvraft. docs/deployment.md explains the setup.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: kvraft
+  namespace: kvraft
+data:
+  # All pods use this file. Each pod finds its own entry by its host name.
+  kvraft.yml: |
+    me: hostname
+    servers:
+      - {name: kvraft-0, ip: kvraft-0.members.kvraft.svc, port: 5001}
+      - {name: kvraft-1, ip: kvraft-1.members.kvraft.svc, port: 5001}
+      - {name: kvraft-2, ip: kvraft-2.members.kvraft.svc, port: 5001}
+    listen: 0.0.0.0:5001
+    http: {listen: 0.0.0.0:8001, hosts: [http, http.kvraft, http.kvraft.svc, http.kvraft.svc.cluster.local]}
+    clusterKey: [/etc/kvraft-secret/cluster.key]
+    # A folder below the mount point, because the root of a volume may contain lost+found.
+    dataDir: /var/lib/kvraft/data
+    logFormat: json
+---
+# Gives each pod its name in DNS.
+apiVersion: v1
+kind: Service
+metadata:
+  name: members
+  namespace: kvraft
+spec:
+  clusterIP: None
+  # A pod is ready only when there is a leader, and an election needs the names.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: kvraft
+  ports:
+    - {name: native, port: 5001}
+---
+# The JSON API and the web console of any ready pod.
+apiVersion: v1
+kind: Service
+metadata:
+  name: http
+  namespace: kvraft
+spec:
+  selector:
+    app.kubernetes.io/name: kvraft
+  ports:
+    - {name: http, port: 8001}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: kvraft
+  namespace: kvraft
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kvraft
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: kvraft
+  namespace: kvraft
+spec:
+  serviceName: members
+  # This number does not change the members of the cluster. Only "kvraft member" does.
+  replicas: 3
+  # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: kvraft
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: kvraft
+    spec:
+      # The variables of a service whose name starts with kvraft would look like settings.
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvraft
+      containers:
+        - name: kvraft
+          # Replace this with the image that you have built from ops/container/Containerfile.
+          image: registry.example.org/kvraft:0.5.0
+          args: [server, /etc/kvraft/kvraft.yml]
+          ports:
+            - {name: native, containerPort: 5001}
+            - {name: http, containerPort: 8001}
+          startupProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+          # There is no processor limit: a throttled leader misses its heartbeats.
+          resources:
+            requests: {cpu: 500m, memory: 512Mi}
+            limits: {memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/kvraft}
+            - {name: config, mountPath: /etc/kvraft, readOnly: true}
+            - {name: secret, mountPath: /etc/kvraft-secret, readOnly: true}
+      volumes:
+        - name: config
+          configMap: {name: kvraft}
+        - name: secret
+          # 288 is the mode 0440.
+          secret: {secretName: kvraft, defaultMode: 288}
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 10Gi}

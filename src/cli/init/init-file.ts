@@ -1,0 +1,48 @@
+import { stringify } from "yaml";
+import { type Address, formatAddress } from "../../lib/address.ts";
+import type { Me } from "./init-questions.ts";
+
+export interface Answers {
+  readonly servers: readonly Address[];
+  readonly me: Me;
+  readonly dataDir: string;
+  readonly http: Address | "off";
+}
+
+/** Returns the configuration file of a server, with a comment on each setting. */
+export function configurationOf(answers: Answers): string {
+  const { servers, me, dataDir, http } = answers;
+  const part = (comment: string, setting: object) => `# ${comment}\n${stringify(setting, { lineWidth: 0 })}`;
+  const listen = listenOf(answers);
+  return [
+    part(
+      'This server\'s place in the list below, from 0. With "hostname", the name of the machine decides.',
+      { me },
+    ),
+    part("The servers that form the cluster, in the same order on each of them.", {
+      servers: servers.map(({ host, port }) => ({ ip: host, port })),
+    }),
+    listen &&
+      part("All addresses of this machine, because its own host name may resolve to a loopback address.", {
+        listen,
+      }),
+    part("The folder of this server's data.", { dataDir }),
+    http !== "off" &&
+      part("The web console, /metrics, /readyz and the JSON API.", { http: { listen: formatAddress(http) } }),
+  ]
+    .filter(Boolean)
+    .join("\n");
+}
+
+/**
+ * Returns the setting `listen` for a server that is listed by a host name. Debian resolves the name of the own machine to
+ * 127.0.1.1, where no other machine would reach the server.
+ */
+function listenOf({ servers, me }: Answers): string | undefined {
+  const candidates = typeof me === "number" ? [servers[me]!] : servers;
+  const { port } = candidates[0]!;
+  const isName = (host: string) => !/^[\d.]+$|:|^localhost$/.test(host);
+  return candidates.every((server) => isName(server.host) && server.port === port)
+    ? `0.0.0.0:${port}`
+    : undefined;
+}

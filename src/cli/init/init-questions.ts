@@ -1,0 +1,85 @@
+import { serversMax } from "../../config/config.ts";
+import { byHostName, placesOfHost } from "../../config/own-place.ts";
+import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
+
+/** One question of `kvraft init`. A flag can answer it. */
+export interface Question<Answer> {
+  readonly flag: string;
+  readonly text: string;
+  /** The answer of a user who only presses Enter. Undefined when no answer is safe to assume. */
+  readonly proposal: string | undefined;
+  /** Describes the valid answers. */
+  readonly wanted: string;
+  /** Returns undefined for an invalid answer. */
+  parse(text: string): Answer | undefined;
+}
+
+const defaultPort = 5001;
+const defaultHttpPort = 8001;
+
+export const serversQuestion: Question<Address[]> = {
+  flag: "servers",
+  text: "Which servers form the cluster? (such as db1,db2,db3; the same order on each machine)",
+  proposal: undefined,
+  wanted: `1 to ${serversMax} different servers as HOST or HOST:PORT, with commas between them`,
+  parse: (text) => {
+    const words = text.split(/[\s,]+/).filter((word) => word !== "");
+    const servers = words.flatMap((word) => serverOf(word) ?? []);
+    const count = new Set(servers.map(placeOf)).size;
+    return count === words.length && count >= 1 && count <= serversMax ? servers : undefined;
+  },
+};
+
+function serverOf(word: string): Address | undefined {
+  return parseFindableAddress(word) ?? parseFindableAddress(`${word}:${defaultPort}`);
+}
+
+export type Me = number | typeof byHostName;
+
+export function meQuestion(servers: readonly Address[], hostName: string): Question<Me> {
+  const onlyPlaceOf = (name: string) => {
+    const places = placesOfHost(servers, name);
+    return places.length === 1 ? places[0] : undefined;
+  };
+  const choices = `its host, its place from 0 to ${servers.length - 1}, or "${byHostName}" to decide at each start`;
+  return {
+    flag: "me",
+    text: `Which of them is this machine? (${choices})`,
+    proposal: servers.length === 1 ? "0" : onlyPlaceOf(hostName)?.toString(),
+    wanted: `one of the servers: ${choices}`,
+    parse: (text) => {
+      if (text === byHostName) return byHostName;
+      if (/^\d+$/.test(text)) return Number(text) < servers.length ? Number(text) : undefined;
+      const address = parseAddress(text);
+      const place = servers.findIndex(
+        (server) => address !== undefined && placeOf(server) === placeOf(address),
+      );
+      return place >= 0 ? place : onlyPlaceOf(text);
+    },
+  };
+}
+
+export function dataDirQuestion(proposal: string): Question<string> {
+  return {
+    flag: "data-dir",
+    text: "In which folder does this server keep its data?",
+    proposal,
+    wanted: "a path without ~",
+    parse: (text) => (text === "" || text.startsWith("~") ? undefined : text),
+  };
+}
+
+/** `earlierServers` counts the servers on the same host that come earlier in the list. Each needs a port of its own. */
+export function httpQuestion(servers: readonly Address[], earlierServers: number): Question<Address | "off"> {
+  return {
+    flag: "http",
+    text: 'Where does it serve the web console, metrics and health checks? (HOST:PORT or "off")',
+    proposal: `127.0.0.1:${defaultHttpPort + earlierServers}`,
+    wanted: 'HOST:PORT with another port than those of the servers, or "off"',
+    parse: (text) => {
+      if (text === "off") return text;
+      const address = parseAddress(text);
+      return servers.some(({ port }) => port === address?.port) ? undefined : address;
+    },
+  };
+}

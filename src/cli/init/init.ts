@@ -1,0 +1,118 @@
+import { hostname } from "node:os";
+import { resolve } from "node:path";
+import { defaultDataDir } from "../../config/config.ts";
+import { GivenSettings } from "../../config/given-settings.ts";
+import { parseServerConfig } from "../../config/server-config.ts";
+import { formatAddress } from "../../lib/address.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
+import { usageError } from "../args.ts";
+import type { Call, Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { NewFile } from "../new-file.ts";
+import { jsonLine } from "../output.ts";
+import { type Answers, configurationOf } from "./init-file.ts";
+import {
+  dataDirQuestion,
+  httpQuestion,
+  meQuestion,
+  type Question,
+  serversQuestion,
+} from "./init-questions.ts";
+
+/** A question is asked at most this many times, so that the command ends when the input has ended. */
+const attemptsMax = 3;
+
+export const initCommand: Command = {
+  name: "init",
+  summary: "Write the configuration of a server",
+  usage: "[file]",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  flags: [
+    { name: "servers", value: "HOST[:PORT],...", summary: "all servers of the cluster (default port: 5001)" },
+    {
+      name: "me",
+      value: "HOST|N|hostname",
+      summary: "this server (default: the one with this machine's host name)",
+    },
+    { name: "data-dir", value: "FOLDER", summary: "the folder of this server's data" },
+    {
+      name: "http",
+      value: "HOST:PORT|off",
+      summary: "the address of web console and metrics (default: 127.0.0.1:8001)",
+    },
+    { name: "yes", short: "y", summary: "take the defaults without a question" },
+  ],
+  details: [
+    "At a terminal, init asks four questions, except for those that flags answer. Without a terminal it takes the",
+    "defaults. The file is kvraft.yml by default, and - is stdout. An existing file is never overwritten.",
+    "The default data folder is /var/lib/kvraft/data for a file below /etc, and data/serverN for any other file.",
+    "With --me hostname all machines can use the same file: each server finds its own entry by its host name.",
+  ].join("\n"),
+  examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
+  run: async (context, call) => {
+    const [path = "kvraft.yml"] = call.positionals;
+    // Find out before the questions whether the file can be written.
+    if (path !== "-") new NewFile(path).close();
+    const answers = await answersOf(context, call, path);
+    const text = configurationOf(answers);
+    // The file may be meant for another machine, so the check does not use the host name of this one.
+    const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
+    for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+    if (path !== "-") await writeNewFile(path, text);
+    if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, text }));
+    else context.stdout.write(path === "-" ? text : nextSteps(path, answers));
+    return exitStatus.done;
+  },
+};
+
+async function answersOf(context: Context, call: Call, path: string): Promise<Answers> {
+  const servers = await answerTo(serversQuestion, context, call);
+  const me = await answerTo(meQuestion(servers, hostname()), context, call);
+  const place = typeof me === "number" ? me : 0;
+  // The systemd unit may write only below /var/lib/kvraft.
+  const folder = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
+  const dataDir = await answerTo(dataDirQuestion(folder), context, call);
+  const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);
+  return { servers, me, dataDir, http: await answerTo(httpQuestion(servers, earlier.length), context, call) };
+}
+
+async function answerTo<Answer>(
+  question: Question<Answer>,
+  context: Context,
+  { flags }: Call,
+): Promise<Answer> {
+  const { flag, text, proposal, wanted } = question;
+  const mayAsk = context.stdin.isTerminal && !flags.has("yes") && !flags.has(flag);
+  let given = flags.get(flag)?.toString() ?? proposal;
+  for (let attempt = 1; ; attempt++) {
+    if (mayAsk) {
+      context.stderr.write(attempt === 1 ? `${text}\n` : `The answer must be ${wanted}.\n`);
+      given = (await context.ask(proposal === undefined ? "> " : `[${proposal}] > `)).trim() || proposal;
+    }
+    const answer = given === undefined ? undefined : question.parse(given);
+    if (answer !== undefined) return answer;
+    if (!mayAsk || attempt === attemptsMax)
+      throw usageError(`--${flag} is ${JSON.stringify(given) ?? "missing"}, must be ${wanted}`, initCommand);
+  }
+}
+
+async function writeNewFile(path: string, text: string): Promise<void> {
+  const file = new NewFile(path);
+  try {
+    await file.send(toUtf8(text));
+    file.finish();
+  } finally {
+    file.close();
+  }
+}
+
+function nextSteps(path: string, { servers }: Answers): string {
+  return [
+    `Wrote ${path}. The cluster forms when all of its servers have started.`,
+    `  Start this server:  kvraft server ${path}`,
+    `  See the cluster:    kvraft status -e ${servers.map(formatAddress).join(",")}`,
+    "Anybody who reaches the port can read and write, until you set up TLS and users.",
+    "",
+  ].join("\n");
+}

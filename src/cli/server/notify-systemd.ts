@@ -1,0 +1,30 @@
+import { messageOf } from "../../lib/error.ts";
+
+/** systemd confirms a message at once. After this many milliseconds the attempt counts as failed. */
+const notifyTimeoutMs = 10_000;
+
+/**
+ * Tells systemd that the server has started, if the server runs in a unit with `Type=notify`. Calls `warn` on failure; the
+ * server then keeps running.
+ *
+ * The message is a datagram on a Unix socket, which Bun cannot send. So systemd's own program sends the message, and the
+ * unit needs `NotifyAccess=all`.
+ */
+export async function notifySystemd(warn: (line: string) => void): Promise<void> {
+  if (!process.env["NOTIFY_SOCKET"]) return;
+  const fail = (reason: string) =>
+    warn(
+      `Cannot tell systemd that the server has started: ${reason}; repair systemd-notify, or use Type=exec`,
+    );
+  try {
+    const child = Bun.spawn(["systemd-notify", "--ready"], {
+      stdout: "ignore",
+      stderr: "pipe",
+      timeout: notifyTimeoutMs,
+    });
+    const [status, complaint] = await Promise.all([child.exited, child.stderr.text()]);
+    if (status !== 0) fail(complaint.trim() || `systemd-notify ended with status ${status}`);
+  } catch (error) {
+    fail(messageOf(error));
+  }
+}

@@ -1,0 +1,72 @@
+import { afterAll, expect, test } from "bun:test";
+import { existsSync, readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { $ } from "bun";
+import { binary, cleanEnvironment, kvraft } from "./binary.ts";
+import { freePorts } from "./ports.ts";
+import { cleanUp, temporaryFolder, track } from "./processes.ts";
+import { until } from "./wait.ts";
+
+afterAll(cleanUp);
+
+const lacks = (...programs: string[]) => programs.some((program) => Bun.which(program) === null);
+
+test.skipIf(lacks("systemd-analyze"))(
+  "make install gives a binary and a unit that systemd accepts",
+  async () => {
+    const prefix = temporaryFolder();
+    const unit = `${prefix}/lib/systemd/system/kvraft.service`;
+    await $`make install PREFIX=${prefix}`.quiet();
+    expect(await $`${prefix}/bin/kvraft version`.text()).toStartWith("kvraft ");
+    expect(await $`systemd-analyze verify ${unit} 2>&1`.text()).not.toContain("kvraft");
+    expect(readFileSync(unit, "utf8").split("\n")).toEqual(
+      expect.arrayContaining(["Type=notify", "NotifyAccess=all", "RestartPreventExitStatus=2"]),
+    );
+    await $`make uninstall PREFIX=${prefix}`.quiet();
+    expect(await $`find ${prefix} -type f`.text()).toBe("");
+  },
+);
+
+/** Starts a server whose two peers never come. Returns a function that reads its log. */
+function startLoneServer(folder: string, [own, ...others]: number[]): () => string {
+  const servers = [{ ip: hostname(), port: own }, ...others.map((port) => ({ ip: "127.0.0.1", port }))];
+  const env = cleanEnvironment({
+    NOTIFY_SOCKET: `${folder}/notify`,
+    KVRAFT_ME: "hostname",
+    KVRAFT_LISTEN: `127.0.0.1:${own}`,
+    KVRAFT_SERVERS: JSON.stringify(servers),
+  });
+  track(Bun.spawn([binary, "server"], { cwd: folder, env, stderr: Bun.file(`${folder}/log`) }));
+  return () => readFileSync(`${folder}/log`, "utf8");
+}
+
+/** Bun has no Unix datagram sockets, so Python receives the message. It then connects to the server at once. */
+const receiver = `
+import socket, sys
+notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+notify.bind("notify")
+notify.settimeout(30)
+message = notify.recv(4096).decode()
+socket.create_connection(("127.0.0.1", int(sys.argv[1])))
+print(message)`;
+
+test.skipIf(lacks("systemd-notify", "python3"))(
+  "a server tells systemd that it listens, also without a leader",
+  async () => {
+    const folder = temporaryFolder();
+    const ports = freePorts(3);
+    const systemd = track(Bun.spawn(["python3", "-c", receiver, `${ports[0]}`], { cwd: folder }));
+    await until("the socket exists", () => existsSync(`${folder}/notify`));
+    startLoneServer(folder, ports);
+    expect(await systemd.stdout.text()).toBe("READY=1\n");
+  },
+);
+
+test("a server that cannot reach systemd warns and keeps running", async () => {
+  const ports = freePorts(3);
+  const log = startLoneServer(temporaryFolder(), ports);
+  await until("the warning", () => log().includes("Cannot tell systemd"), undefined, log);
+  expect((await kvraft(["status", "-o", "json", "-e", `127.0.0.1:${ports[0]}`])).stdout).toContain(
+    '"reachable":true',
+  );
+});
