@@ -6,7 +6,7 @@ BIOME := node_modules/.bin/biome
 STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
-SOURCES := $(shell find src -name '*.ts' 2>/dev/null)
+SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*)
 TEST := $(BUN) test --timeout 120000
 # No other test runs beside these: they measure time or memory, or use the default ports.
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
@@ -26,12 +26,17 @@ $(STAMP): package.json package-lock.json
 
 # Keeps class and function names (--minify alone would not), halves the start-up (--bytecode), and reads no .env and
 # no bunfig.toml of the folder it runs in.
-dist/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
-	@mkdir -p dist
-	$(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --bytecode --format=esm \
+COMPILE = $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --bytecode --format=esm \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \
-	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts >/dev/null
+	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts
+
+dist/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
+	$(COMPILE) >/dev/null
+
+# The binary for another kind of machine, such as dist/targets/linux-arm64/kvraft.
+dist/targets/%/kvraft: $(STAMP) $(SOURCES) Makefile dist/.commit
+	$(COMPILE) --target=bun-$* >/dev/null
 
 # Changes only when the commit does, so that the binary names the right one and is not built for nothing.
 dist/.commit: FORCE
@@ -49,6 +54,23 @@ library: dist/.library ## Compile the library to JavaScript with declarations, w
 
 run: dist/kvraft ## Build, start a three-node cluster on this machine, and open a prompt on it
 	@dist/kvraft dev
+
+PREFIX ?= /usr/local
+.PHONY: install uninstall release
+
+# Builds only when there is no binary: `sudo make install` must not run npm as root. Never strip the binary: that
+# removes the program and leaves only its runtime.
+install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary and the systemd unit: PREFIX=/usr/local, DESTDIR
+	mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
+	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/kvraft"
+	sed 's|/usr/local/bin|$(PREFIX)/bin|' ops/systemd/kvraft.service > "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
+	@echo "Installed $$(dist/kvraft version)"
+
+uninstall: ## Remove what `make install` has installed; configuration and data stay
+	rm -f "$(DESTDIR)$(PREFIX)/bin/kvraft" "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
+
+release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGETS=linux-x64,linux-arm64, ROOTS=folder
+	@ops/release.sh $(VERSION)
 
 test: check unit e2e ## Everything that must pass: check, unit, e2e
 
@@ -86,6 +108,7 @@ programs: dist/kvraft ## Random programs on the client library, and a cluster th
 
 check: $(STAMP) ## Types, lint and format
 	$(BUN) check
+	$(BUN) check -p web
 	$(BIOME) check --error-on-warnings
 
 format: $(STAMP) ## Rewrite the sources in the house format
@@ -144,6 +167,10 @@ bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5
 
 bench-operations: dist/kvraft ## What transfers, compaction, a lost leader, restarts cost: ONLY=kills,stops, BYTES, KILLS, PUTS, ENTRIES
 	@$(BUN) test/bench/operations.ts
+
+.PHONY: bench-console
+bench-console: dist/kvraft ## How fast the pages of the web console load in Chromium: ROUNDS=11, SCREENSHOTS=folder
+	@$(BUN) test/bench/console.ts
 
 clean: ## Remove what was built and installed
 	rm -rf dist node_modules

@@ -1,6 +1,7 @@
 import type { KVClient } from "../client/kv-client.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { findRoute } from "./api/routes.ts";
+import { consoleFile } from "./console/console-files.ts";
 import { HttpError, httpErrorOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
 import { jsonBytesMax } from "./http-limits.ts";
@@ -58,6 +59,8 @@ export class HttpServer {
 
   async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
     const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
+    const file = head.method === "GET" || head.method === "HEAD" ? consoleFile(head.path) : undefined;
+    if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
     const login = await admission.admit(head, exchange, route.isPublic === true);
     const given = await turns.run(

@@ -1,0 +1,80 @@
+/**
+ * Measures how long each page of the console takes from the start of the navigation until it shows its data. The browser
+ * caches nothing. With SCREENSHOTS=folder, also saves a picture of each page after a minute of load.
+ */
+import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
+import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";
+import { cleanUp } from "../e2e/processes.ts";
+
+const { ROUNDS = "11", SCREENSHOTS } = process.env;
+if (chromiumPath === null)
+  throw new Error("Cannot measure the console: install chromium, or set KVRAFT_CHROMIUM");
+const { client, urls } = await startExampleCluster();
+const browser = await launchBrowser();
+
+async function measure(name: string, hash: string, selector: string): Promise<void> {
+  const page = await browser.newPage();
+  // The timer runs after the frame that shows the element.
+  await page.addInitScript(`window.shown = new Promise(function look(done) {
+    requestAnimationFrame(() => document.querySelector("${selector}") ? setTimeout(() => done(performance.now())) : look(done));
+  })`);
+  const times: number[] = [];
+  for (let round = 0; round < Number(ROUNDS); round++) {
+    await page.goto("about:blank");
+    await page.goto(urls[0] + hash);
+    times.push(Math.round(await page.evaluate<number>("shown")));
+  }
+  const median = times.toSorted((a, b) => a - b)[times.length >> 1];
+  console.log(
+    `${name.padEnd(8)} median ${median} ms, first in a new profile ${times[0]} ms, fastest ${Math.min(...times)} ms`,
+  );
+  await page.close();
+}
+
+async function takePictures(): Promise<void> {
+  await client.roles.add("shop");
+  for (const [user, role] of [
+    ["root", "admin"],
+    ["checkout", "shop"],
+  ] as const) {
+    await client.users.add(user, null);
+    await client.users.grant(user, role);
+  }
+  const page = await browser.newPage();
+  for (const [name, [hash, selector]] of Object.entries(consolePages)) {
+    await page.goto(urls[0] + hash);
+    await page.waitForSelector(selector);
+    for (
+      const end = Date.now() + (name === "cluster" ? 60_000 : 300);
+      Date.now() < end;
+      await Bun.sleep(200)
+    ) {
+      const keys = Array.from(
+        { length: 12 + 6 * Math.sin(Date.now() / 4000) },
+        (_, at) => `orders/${1000 + at}`,
+      );
+      await Promise.all(
+        keys.map((key, at) => (at % 3 ? client.get(key) : client.put(key, '{"state":"paid"}'))),
+      );
+    }
+    for (const [colorScheme, width] of [
+      ["light", 1200],
+      ["dark", 1200],
+      ["light", 360],
+    ] as const) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 720 });
+      await page.screenshot({ path: `${SCREENSHOTS}/${name}-${colorScheme}-${width}.png`, fullPage: true });
+    }
+  }
+}
+
+try {
+  for (const [name, [hash, selector]] of Object.entries(consolePages)) await measure(name, hash, selector);
+  if (SCREENSHOTS) await takePictures();
+} finally {
+  await browser.close();
+  await client.close();
+  await cleanUp();
+}
+process.exit();

@@ -1,0 +1,22 @@
+import axe from "axe-core";
+import { type Browser, chromium, type Page } from "playwright-core";
+
+/** Null on a machine without Chromium. KVRAFT_CHROMIUM names a browser that is not in the PATH. */
+export const chromiumPath = process.env["KVRAFT_CHROMIUM"] ?? Bun.which("chromium");
+
+export function launchBrowser(): Promise<Browser> {
+  return chromium.launch({ executablePath: chromiumPath!, args: ["--disable-gpu", "--disable-quic"] });
+}
+
+/** Returns what axe finds on the page, and whether the page is wider than its window. */
+export async function flawsOf(page: Page): Promise<string[]> {
+  if (await page.evaluate("window.axe === undefined")) await page.evaluate(axe.source);
+  const violations = await page.evaluate<axe.Result[]>(
+    `axe.run({ resultTypes: ["violations"], preload: false }).then((all) => all.violations)`,
+  );
+  const isTooWide = await page.evaluate("document.documentElement.scrollWidth > innerWidth");
+  const flaws = violations.flatMap(({ id, nodes }) =>
+    nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`),
+  );
+  return isTooWide ? [...flaws, "the page is too wide"] : flaws;
+}

@@ -1,0 +1,296 @@
+import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
+import type { Browser, Page } from "playwright-core";
+import type { KVClient } from "../../../src/client/kv-client.ts";
+import { kvraft } from "../binary.ts";
+import type { Cluster } from "../cluster.ts";
+import { cleanUp } from "../processes.ts";
+import { until } from "../wait.ts";
+import { chromiumPath, flawsOf, launchBrowser } from "./browser.ts";
+import { consolePages, startExampleCluster } from "./example-cluster.ts";
+
+// Goal: a person can do in a real browser what docs/console.md says, against three servers of the binary. The tests share
+// one cluster and one tab. The last two turn users on and kill servers.
+
+if (chromiumPath === null)
+  console.warn("The tests of the web console are skipped: chromium is not in the PATH");
+
+let browser: Browser;
+let page: Page;
+let cluster: Cluster;
+let client: KVClient;
+let url: string;
+/** Uncaught errors, and requests to other hosts. */
+const surprises: string[] = [];
+
+const press = (key: string) => page.keyboard.press(key);
+const click = (name: string) => page.getByRole("button", { name, exact: true }).last().click();
+const see = (text: string | RegExp, within = "body") =>
+  page.locator(within).filter({ hasText: text }).first().waitFor();
+
+async function openKey(key: string): Promise<void> {
+  await page.goto(`${url}#keys?key=${encodeURIComponent(key)}`);
+  await see(key, "section:has(pre) h2");
+}
+
+/** Fills the fields of the form, by their names, and sends it. */
+async function send(fields: Record<string, string> = {}): Promise<void> {
+  await page.waitForSelector("form");
+  for (const [name, text] of Object.entries(fields))
+    await page.fill(name === "value" ? "textarea" : `[name=${name}]`, text);
+  await press("Control+Enter");
+}
+
+async function save(fields?: Record<string, string>): Promise<void> {
+  await send(fields);
+  await page.waitForSelector("form", { state: "detached" });
+}
+
+/** Checks the page in light colours on a wide screen, and in dark colours on a screen of 360 pixels. */
+async function expectAccessible(): Promise<void> {
+  for (const [colorScheme, width] of [
+    ["dark", 360],
+    ["light", 1000],
+  ] as const) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 700 });
+    expect(await flawsOf(page)).toEqual([]);
+  }
+}
+
+describe.skipIf(chromiumPath === null)("the web console", () => {
+  beforeAll(async () => {
+    const [example, launched] = await Promise.all([startExampleCluster(), launchBrowser()]);
+    [browser, cluster, client, url] = [launched, example.cluster, example.client, example.urls[0]!];
+    page = await browser.newPage();
+    page.on("pageerror", (error) => surprises.push(`${error.stack}`));
+    page.on("request", (request) => request.url().includes(url) || surprises.push(request.url()));
+  }, 120_000);
+  afterEach(() => expect(surprises.splice(0)).toEqual([]));
+  afterAll(async () => {
+    await browser?.close();
+    await cluster?.[Symbol.asyncDispose]();
+    await cleanUp();
+  }, 120_000);
+
+  test("shows members with role, lag and health, and charts of the requests", async () => {
+    await page.goto(url + consolePages.cluster[0]);
+    await see("3 of 3 healthy", "header");
+    await see(/leaderHealthy0/, "tr");
+    await see(/followerHealthy0/, "tr");
+    await until("the charts show reads, writes and their latency", async () => {
+      await Promise.all([client.put("load", "1"), client.get("load")]);
+      return (
+        (await page.locator(".figures dd").allTextContents()).filter((text) => /[1-9]/.test(text)).length ===
+        4
+      );
+    });
+    expect(await page.locator(".chart .line").last().getAttribute("d")).toMatch(/^M[\d.]+,[\d.]+/);
+    await expectAccessible();
+  });
+
+  test("downloads a backup that kvraft accepts", async () => {
+    const [download] = await Promise.all([page.waitForEvent("download"), click("Download backup")]);
+    expect(await kvraft(["snapshot", "inspect", await download.path()])).toMatchObject({ code: 0 });
+  });
+
+  test("the keyboard searches and walks the tree, and a value has three views", async () => {
+    await press("2");
+    await see("orders/", ".tree");
+    await press("/");
+    await page.keyboard.insertText("con");
+    await see(/^config\/$/, ".tree");
+    for (const key of ["ArrowDown", "ArrowRight"]) await press(key);
+    await see("flags/checkoutsearch", ".tree");
+    for (const key of ["ArrowDown", "ArrowDown", "Enter"]) await press(key);
+    await see('"retries": 5', "pre");
+    // The focus is now on another key than the shown one, so Delete must do nothing.
+    for (const key of ["ArrowDown", "Delete"]) await press(key);
+    await click("Text");
+    await see('"retries":5', "pre");
+    await click("Hex");
+    await see("7b 22 72", "pre");
+    await see('"retries":1', "td");
+    await expectAccessible();
+    await press("t");
+    expect(await page.evaluate<string>("getComputedStyle(document.body).backgroundColor")).toBe(
+      "rgb(14, 19, 22)",
+    );
+    await press("t");
+    expect(await client.count({ prefix: "config/" })).toBe(3);
+  });
+
+  test("a large folder comes in pages", async () => {
+    await Promise.all(Array.from({ length: 130 }, (_, at) => client.put(`many/${100 + at}`, "")));
+    await page.goto(`${url}#keys?prefix=many/`);
+    await click("Show more");
+    await see("229", ".tree");
+    expect(await page.locator(".tree a").count()).toBe(130);
+  });
+
+  test("an edit does not overwrite an unseen change, and keeps the time to live", async () => {
+    await page.goto(`${url}#keys`);
+    await press("n");
+    await send({ key: "greeting", value: "first", ttl: "1h" });
+    await see("exists already", "dialog");
+    await save({ key: "edited" });
+    await see(/in \d\d min/, "time");
+    const { expires } = (await client.getRecord("edited"))!;
+    await press("e");
+    await client.put("edited", "theirs", { ttlMs: "keep" });
+    await send({ value: "mine" });
+    await see(/theirs.*Nothing was written/, "dialog");
+    expect(await client.get("edited")).toBe("theirs");
+    await expectAccessible();
+    await save();
+    await see("mine", "pre");
+    expect((await client.getRecord("edited"))!.expires).toBe(expires!);
+  });
+
+  test("a deletion spares an unseen change, and the history undoes it and restores older values", async () => {
+    const lease = await client.leases.grant({ ttlMs: 600_000 });
+    const first = await client.put("deleted", "first");
+    await openKey("deleted");
+    await client.put("deleted", "second", { lease });
+    await press("Delete");
+    await see(/Nothing was written.*second/, "[aria-label=Key]");
+    await press("Delete");
+    await see("was deleted at revision");
+    expect(await client.get("deleted")).toBeUndefined();
+    await press("u");
+    await see("second", "pre");
+    await click(`Show revision ${first}`);
+    await click("Restore this value");
+    await see("first", "[aria-label=Key] pre");
+    expect((await client.getRecord("deleted"))!.lease).toBe(lease);
+  });
+
+  test("any bytes survive an edit, a deletion and its undo, with their time to live", async () => {
+    const [key, value] = [Uint8Array.of(46, 46, 47, 255, 92), Uint8Array.of(97, 13, 10)];
+    await client.put(key, value);
+    await openKey("../\\xff\\\\");
+    await press("e");
+    await save({ ttl: "10h" });
+    await see("in 10 h");
+    await press("Delete");
+    await click("Undo");
+    await see("in 10 h");
+    expect(await client.getBytes(key)).toEqual(value);
+  });
+
+  test("markup in keys and values stays text, and the browser refuses injected code", async () => {
+    const markup = `<img src=x onerror="window.hacked=1">${"w".repeat(80)}`;
+    await client.put(markup, markup);
+    await openKey(markup);
+    expect(await page.textContent("pre")).toBe(markup);
+    expect(await page.locator("main img").count()).toBe(0);
+    const failureOf = (code: string) => page.evaluate(code).then(() => "", String);
+    expect(await failureOf(`document.createElement("p").innerHTML = "<b>"`)).toContain("TrustedHTML");
+    expect((await fetch(url)).headers.get("Content-Security-Policy")).toMatch(
+      /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
+    );
+  });
+
+  test("a page of another origin cannot write", async () => {
+    using site = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("another site") });
+    const other = await browser.newPage();
+    await other.goto(site.url.href);
+    const request = {
+      method: "POST",
+      mode: "no-cors",
+      body: '{"then":[{"type":"put","key":"forged","value":"1"}]}',
+    } as const;
+    await other.evaluate(`fetch("${url}v1/txn", ${JSON.stringify(request)}).catch(() => {})`);
+    await other.close();
+    expect(await client.get("forged")).toBeUndefined();
+    await page.evaluate(`fetch("${url}v1/txn", ${JSON.stringify(request)})`);
+    expect(await client.get("forged")).toBe("1");
+  });
+
+  test("the watch shows each change of its prefix once, also after a pause, and keeps 200", async () => {
+    await page.goto(`${url}#watch?prefix=live/`);
+    await see("Live", "main");
+    await client.put("other", "0");
+    await client.put("live/a", "w".repeat(500));
+    await see("live/a", "td");
+    await press("p");
+    await see("Paused");
+    await client.delete("live/a");
+    await press("p");
+    await see("delete", "td");
+    expect(await page.locator("td .badge").allTextContents()).toEqual(["delete", "put"]);
+    await expectAccessible();
+    await Promise.all(Array.from({ length: 210 }, (_, at) => client.put("live/b", `${at}`)));
+    await see("212 received");
+    expect(await page.locator("tbody tr").count()).toBe(200);
+  });
+
+  test("a watch that cannot continue without a gap says so", async () => {
+    await press("p");
+    await see("Paused");
+    for (const value of ["1", "2", "3"]) await client.put("live/c", value);
+    await client.compact();
+    await cluster.awaitEqual();
+    await press("p");
+    await see(/not kept/, "[role=alert]");
+  });
+
+  test("shows who holds a lock and who waits, and a revoked lease passes the lock on", async () => {
+    const [holder] = await Array.fromAsync(client.scan({ prefix: "nightly-backup/" }));
+    const waiting = client.elect("nightly-backup", "worker-7", { ttlMs: 600_000 });
+    await until(
+      "the second worker waits",
+      async () => (await client.count({ prefix: "nightly-backup/" })) === 2,
+    );
+    await page.goto(`${url}#locks`);
+    await see(/nightly-backupworker-3.*worker-7/, "tr");
+    await expectAccessible();
+    await click(`Revoke lease ${holder!.lease}`);
+    await save();
+    await see("worker-7", "td[data-column=Holder]");
+    await (await waiting).release();
+  });
+
+  test("manages users and roles, and a user can do only what the roles allow", async () => {
+    const password = "correct horse battery";
+    await client.users.add("root", password);
+    await client.users.grant("root", "admin");
+    await page.goto(`${url}#users`);
+    for (const [button, fields] of [
+      ["New role", { name: "reader" }],
+      ["Grant a permission to reader", { Prefix: "orders/" }],
+      ['Revoke read prefix "orders/" from reader', {}],
+      ["Grant a permission to reader", { Prefix: "config/" }],
+      ["New user", { name: "ann", password, again: password }],
+      ["Grant a role to ann", {}],
+    ] as const) {
+      await click(button);
+      await save(fields);
+    }
+    await see("annreader", "tr");
+    await expectAccessible();
+    await client.auth.enable();
+    await page.reload();
+    await see("Log in", "h1");
+    expect(await flawsOf(page)).toEqual([]);
+    await save({ user: "ann", password });
+    await openKey("config/search");
+    await press("Delete");
+    await see(/permi|may not/i, "[aria-label=Key] [role=alert]");
+    await page.goto(`${url}#keys?prefix=orders/&key=orders/1041`);
+    await see(/orders.*(permi|may not)/i, "[aria-label=Key]");
+    expect(await page.context().cookies()).toEqual([]);
+    await click("Log out ann");
+    await save({ user: "root", password });
+  });
+
+  test("tells when members and the server itself are gone", async () => {
+    await page.goto(`${url}#cluster`);
+    await see("healthy", "header");
+    await Promise.all([cluster.kill9(1), cluster.kill9(2)]);
+    await see("No leader", "header");
+    await page.reload();
+    await see(/gamma.*Unreachable/, "tr");
+    await cluster.kill9(0);
+    await see("The server does not answer");
+  });
+});

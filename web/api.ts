@@ -1,0 +1,83 @@
+/** Calls the JSON API. The token travels in a header and never in a cookie, so another site cannot make the browser send it. */
+import { hexOf, unescaped } from "./byte-text.ts";
+
+export class ApiError extends Error {
+  /** The HTTP status; 0 when no answer came. */
+  readonly status: number;
+
+  constructor(status: number, message: string) {
+    super(message);
+    this.status = status;
+  }
+}
+
+export const hasStatus = (error: unknown, status: number) =>
+  error instanceof ApiError && error.status === status;
+
+export type Query = Record<string, string | number | undefined>;
+
+interface Options extends Pick<RequestInit, "body" | "signal"> {
+  readonly query?: Query;
+  readonly headers?: Record<string, string>;
+}
+
+/** Longer than the server's own timeout, so that the server's explanation arrives first. */
+const answerMsMax = 15_000;
+const tokenItem = "kvraft-token";
+
+export const hasToken = () => sessionStorage.getItem(tokenItem) !== null;
+
+/** Keeps the token until the tab closes, or forgets it. Fires the event `login` on the window. */
+export function setToken(token: string | undefined): void {
+  if (token === undefined) sessionStorage.removeItem(tokenItem);
+  else sessionStorage.setItem(tokenItem, token);
+  dispatchEvent(new Event("login"));
+}
+
+export function queryText(query: Query): string {
+  const pairs = Object.entries(query).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, `${value}`]],
+  );
+  return pairs.length === 0 ? "" : `?${new URLSearchParams(pairs)}`;
+}
+
+/** Keys always travel as hexadecimal digits, because a browser would rewrite a path such as `a/../b`. */
+export const hexKey = (key: string) => hexOf(unescaped(key));
+
+/** Sends a request to a path below /v1. Throws an ApiError unless the server answers with success. */
+export async function request(method: string, path: string, options: Options = {}): Promise<Response> {
+  const token = sessionStorage.getItem(tokenItem);
+  const response = await fetch(`v1/${path}${queryText(options.query ?? {})}`, {
+    method,
+    signal: AbortSignal.timeout(answerMsMax),
+    cache: "no-store",
+    ...options,
+    headers: {
+      "Kvraft-Console": "1",
+      ...(token && { Authorization: `Bearer ${token}` }),
+      ...options.headers,
+    },
+  }).catch(() => {
+    const outcome = method === "GET" ? "" : " The change may have been made or not.";
+    throw new ApiError(0, `The server does not answer.${outcome}`);
+  });
+  if (response.ok) return response;
+  if (response.status === 401 && token !== null && token === sessionStorage.getItem(tokenItem))
+    setToken(undefined);
+  const answer = await response.json().catch(() => undefined);
+  throw new ApiError(
+    response.status,
+    answer?.error?.message ?? `The server answered with status ${response.status}.`,
+  );
+}
+
+export async function read<Answer>(path: string, query: Query = {}): Promise<Answer> {
+  return (await request("GET", path, { query })).json();
+}
+
+export function sendJson(method: string, path: string, body: object): Promise<Response> {
+  return request(method, path, {
+    body: JSON.stringify(body),
+    headers: { "Content-Type": "application/json" },
+  });
+}

@@ -1,0 +1,111 @@
+/**
+ * Shows bytes as text. The console holds each key as escaped text: `\\` is a backslash, and `\xff` is one byte. Invisible
+ * characters are escaped, so that they cannot disguise a key as another one.
+ */
+export type Bytes = Uint8Array<ArrayBuffer>;
+
+export const utf8 = (text: string): Bytes => new TextEncoder().encode(text) as Bytes;
+
+/** Returns undefined when the bytes are not UTF-8. */
+export function textOf(bytes: Bytes): string | undefined {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the text of a value that a text field leaves unchanged. A text field would drop a carriage return. */
+export function plainTextOf(bytes: Bytes): string | undefined {
+  const text = textOf(bytes);
+  return text === undefined || /[^\P{Cc}\n\t]/u.test(text) ? undefined : text;
+}
+
+export function hexOf(bytes: Iterable<number>, separator = ""): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join(separator);
+}
+
+export function parseHex(text: string): Bytes {
+  const digits = text.replace(/\s/g, "");
+  if (/[^0-9a-f]/i.test(digits) || digits.length % 2 === 1)
+    throw new Error("The value must be pairs of hexadecimal digits, such as 00 ff.");
+  return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
+}
+
+export function escaped(bytes: Bytes): string {
+  const escapeOf = (part: Iterable<number>) => `\\x${hexOf(part, "\\x")}`;
+  const visible = (text: string) =>
+    text.replaceAll("\\", "\\\\").replace(/\p{C}/gu, (char) => escapeOf(utf8(char)));
+  const text = textOf(bytes);
+  if (text !== undefined) return visible(text);
+  return Array.from(bytes, (byte) =>
+    byte < 0x80 ? visible(String.fromCharCode(byte)) : escapeOf([byte]),
+  ).join("");
+}
+
+export function unescaped(text: string): Bytes {
+  const parts = text.split(/\\(\\|x[0-9a-fA-F]{2})/);
+  return Uint8Array.from(
+    parts.flatMap((part, at) => [...(at % 2 === 0 || part === "\\" ? utf8(part) : parseHex(part.slice(1)))]),
+  );
+}
+
+/** Reads a field of the JSON API, which is either text (`key`) or base64 (`keyBase64`). */
+export function bytesIn(record: object, field: string): Bytes | undefined {
+  const { [field]: text, [`${field}Base64`]: base64 } = record as Record<string, string | undefined>;
+  if (base64 !== undefined) return Uint8Array.from(atob(base64), (char) => char.charCodeAt(0));
+  return text === undefined ? undefined : utf8(text);
+}
+
+export const keyIn = (record: object, field = "key") => escaped(bytesIn(record, field) ?? utf8(""));
+
+const previewBytesMax = 120;
+
+/** Returns the start of a record's value as one line. */
+export function previewOf(record: object): string {
+  const { value = "", valueBase64 } = record as { value?: string; valueBase64?: string };
+  // A value may have megabytes, so only its start is decoded.
+  const bytes = bytesIn(
+    { value: value.slice(0, 2 * previewBytesMax), valueBase64: valueBase64?.slice(0, 2 * previewBytesMax) },
+    "value",
+  )!;
+  let end = previewBytesMax;
+  // Do not cut a character of UTF-8 in two.
+  while (end > previewBytesMax - 3 && (bytes[end] ?? 0) >> 6 === 2) end--;
+  const start = bytes.slice(0, end);
+  return (plainTextOf(start)?.replace(/\s+/g, " ") ?? escaped(start)) + (bytes.length > end ? "…" : "");
+}
+
+export function hexDump(bytes: Bytes): string {
+  return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) => {
+    const row = bytes.subarray(line * 16, line * 16 + 16);
+    const letters = String.fromCharCode(...row).replace(/[^ -~]/g, ".");
+    return `${(line * 16).toString(16).padStart(4, "0")}  ${hexOf(row, " ").padEnd(47)}  ${letters}`;
+  }).join("\n");
+}
+
+/** Deeper JSON is indented no further, because the spaces would grow with the square of the depth. */
+const depthMax = 20;
+
+/**
+ * Indents JSON, or returns undefined for any other text. Only white space changes: JSON.stringify would round large
+ * numbers and drop repeated fields.
+ */
+export function indentedJson(text: string): string | undefined {
+  try {
+    JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  let depth = 0;
+  const newLine = (step: number) => {
+    depth += step;
+    return `\n${"  ".repeat(Math.min(depth, depthMax))}`;
+  };
+  return text.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === "{" || token === "[") return token + newLine(1);
+    if (token === "}" || token === "]") return newLine(-1) + token;
+    if (token === ",") return token + newLine(0);
+    return token === ":" ? ": " : token.trim();
+  });
+}

@@ -1,0 +1,72 @@
+import { Card } from "../parts/layout.tsx";
+import { rounded } from "../quantities.ts";
+import type { Measure, Point } from "./rates.ts";
+import { chartSpanMs } from "./use-cluster.ts";
+
+interface ChartProps {
+  readonly title: string;
+  readonly unit: string;
+  /** At most two lines, by their names. */
+  readonly lines: Record<string, Measure>;
+  readonly points: readonly Point[];
+}
+
+/** Shows the newest values as text, and the last minute as lines. The drawing is 100 units wide and high. */
+export function Chart({ title, unit, lines, points }: ChartProps) {
+  const measures = Object.values(lines);
+  const peak = Math.max(0, ...points.flatMap((point) => measures.map((measure) => point[measure] ?? 0)));
+  const peakText = `peak ${rounded(peak)} ${unit}`;
+  return (
+    <Card title={title} actions={<small>all members</small>}>
+      <dl class="figures">
+        {Object.entries(lines).map(([name, measure], at) => {
+          const value = points.at(-1)?.[measure];
+          return (
+            <div key={name} class={`line${at}`}>
+              <dt>{name}</dt>
+              <dd>
+                {value === undefined ? "–" : rounded(value)} <small>{unit}</small>
+              </dd>
+            </div>
+          );
+        })}
+      </dl>
+      <svg
+        class="chart"
+        viewBox="0 0 100 100"
+        preserveAspectRatio="none"
+        role="img"
+        aria-label={`${title} in the last minute: ${peakText}`}
+      >
+        <path class="grid" d="M0 0H100M0 50H100M0 100H100" />
+        {measures.map((measure, at) => {
+          const { line, area } = pathsOf(points, measure, peak || 1);
+          return (
+            <g key={measure} class={`line${at}`}>
+              <path class="area" d={area} />
+              <path class="line" d={line} />
+            </g>
+          );
+        })}
+      </svg>
+      <p class="axis">
+        <small>last minute</small>
+        <small>{peakText}</small>
+      </p>
+    </Card>
+  );
+}
+
+function pathsOf(points: readonly Point[], measure: Measure, top: number) {
+  const stretches: [x: number, y: number][][] = [[]];
+  for (const { atMs, [measure]: value } of points) {
+    const x = 100 - (100 * (points.at(-1)!.atMs - atMs)) / chartSpanMs;
+    if (value === undefined) stretches.push([]);
+    else stretches.at(-1)!.push([x, 100 - (100 * value) / top]);
+  }
+  const drawn = stretches.filter((stretch) => stretch.length > 0);
+  return {
+    line: drawn.map((stretch) => `M${stretch.join("L")}h0`).join(""),
+    area: drawn.map((stretch) => `M${stretch[0]![0]},100L${stretch.join("L")}V100Z`).join(""),
+  };
+}

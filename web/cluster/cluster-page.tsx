@@ -1,0 +1,119 @@
+import { request } from "../api.ts";
+import { Button, useAction } from "../parts/controls.tsx";
+import { download } from "../parts/download.ts";
+import { Badge, Card, Facts, PageHead, Problem, Table } from "../parts/layout.tsx";
+import { count, size } from "../quantities.ts";
+import { Chart } from "./chart.tsx";
+import { leaderOf, type Node, nodeHealthOf, progressOf, type Status } from "./health.ts";
+import type { Cluster } from "./use-cluster.ts";
+
+export function ClusterPage({ data, error }: Cluster) {
+  const backup = useAction();
+  const points = data?.points ?? [];
+  return (
+    <>
+      <PageHead title="Cluster">
+        <Button aria-busy={backup.isBusy} onClick={() => backup.run(downloadBackup)}>
+          {backup.isBusy ? "Downloading…" : "Download backup"}
+        </Button>
+      </PageHead>
+      <Problem error={error ?? backup.error} />
+      {data && !error && (
+        <>
+          <Summary status={data.status} />
+          <div class="charts">
+            <Chart
+              title="Throughput"
+              unit="/s"
+              lines={{ writes: "writes", reads: "reads" }}
+              points={points}
+            />
+            <Chart title="Latency" unit="ms" lines={{ median: "medianMs", p99: "p99Ms" }} points={points} />
+          </div>
+          <Members status={data.status} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** The file appears only when all of it has arrived. */
+async function downloadBackup(): Promise<void> {
+  const response = await request("GET", "snapshot", { signal: null });
+  const content = await response.blob().catch(() => {
+    throw new Error("The backup did not arrive completely. Try again, or use kvraft snapshot save.");
+  });
+  download(`backup-${response.headers.get("Kvraft-Revision")}.kvraft`, content);
+}
+
+const nameOf = ({ name, address }: Node) => name ?? address;
+
+function Summary({ status }: { status: Status }) {
+  const leader = leaderOf(status);
+  if (leader === undefined)
+    return (
+      <p class="note bad">
+        This server finds no leader. The cluster takes no writes until a majority of its voters can reach each
+        other.
+      </p>
+    );
+  const { revision, term, level, clusterId } = leader;
+  return (
+    <div class="card summary">
+      <Facts
+        of={{
+          Leader: nameOf(leader),
+          Revision: count(revision),
+          Term: count(term),
+          "Feature level": level,
+          "Cluster id": clusterId,
+        }}
+      />
+    </div>
+  );
+}
+
+function Members({ status }: { status: Status }) {
+  const leader = leaderOf(status);
+  const health = (node: Node) => {
+    const { tone, text } = nodeHealthOf(status, node);
+    return (
+      <>
+        <Badge tone={tone}>{text}</Badge>
+        <small>{node.error ?? node.problems?.join("; ")}</small>
+      </>
+    );
+  };
+  const role = (node: Node) => {
+    if (node === leader) return <Badge tone="accent">leader</Badge>;
+    return (
+      <Badge>{progressOf(status, node)?.role === "learner" ? "learner" : (node.role ?? "unknown")}</Badge>
+    );
+  };
+  return (
+    <Card title="Members" actions={<small>Lag: log entries behind the leader</small>}>
+      <Table
+        rows={status.nodes.toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1))}
+        idOf={(node) => node.nodeId ?? node.address}
+        empty="This server belongs to no cluster yet."
+        columns={{
+          Member: (node) => (
+            <>
+              <b>{nameOf(node)}</b>
+              <small>
+                {node.name ? node.address : node.nodeId}
+                {node.nodeId === status.self && " · this server"}
+              </small>
+            </>
+          ),
+          Role: role,
+          Health: health,
+          Lag: (node) => count(node === leader ? 0 : progressOf(status, node)?.lag),
+          Applied: (node) => count(node.applied),
+          Log: (node) => size(node.logBytes),
+          Watches: (node) => count(node.watches),
+        }}
+      />
+    </Card>
+  );
+}

@@ -1,0 +1,64 @@
+/** The fields of /v1/status that the console shows. */
+export interface Status {
+  readonly self: string;
+  readonly nodes: readonly Node[];
+}
+
+export interface Node {
+  readonly address: string;
+  readonly reachable: boolean;
+  readonly error?: string;
+  readonly name?: string;
+  readonly nodeId?: string;
+  readonly clusterId?: string;
+  readonly role?: string;
+  readonly leader?: string;
+  readonly term?: number;
+  readonly applied?: number;
+  readonly revision?: number;
+  readonly level?: number;
+  readonly logBytes?: number;
+  readonly wallTimeMs?: number;
+  readonly watches?: number;
+  readonly problems?: readonly string[];
+  readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
+}
+
+interface Health {
+  readonly tone: "good" | "warn" | "bad" | "plain";
+  readonly text: string;
+}
+
+/** Under full load a healthy follower lacks fewer log entries than this. */
+const lagEntriesMax = 10_000;
+
+/** Two nodes can claim to lead for a moment. The one with the higher term is right. */
+export function leaderOf({ nodes }: Status): Node | undefined {
+  return nodes.filter(({ role }) => role === "leader").sort((a, b) => b.term! - a.term!)[0];
+}
+
+/** Returns what the leader knows about another member. */
+export function progressOf(status: Status, node: Node) {
+  return leaderOf(status)?.followers?.find(({ address }) => address === node.address);
+}
+
+export function nodeHealthOf(status: Status, node: Node): Health {
+  if (!node.reachable) return { tone: "bad", text: "Unreachable" };
+  if (node.problems?.length) return { tone: "warn", text: "Has problems" };
+  if (!node.leader) return { tone: "warn", text: "Knows no leader" };
+  const { state, lag = 0 } = progressOf(status, node) ?? {};
+  return state === "snapshot" || lag > lagEntriesMax
+    ? { tone: "warn", text: "Catching up" }
+    : { tone: "good", text: "Healthy" };
+}
+
+export function healthOf(status: Status | undefined, error: Error | undefined): Health {
+  if (error) return { tone: "bad", text: "No status" };
+  if (status === undefined) return { tone: "plain", text: "Connecting" };
+  if (leaderOf(status) === undefined) return { tone: "bad", text: "No leader" };
+  const healthy = status.nodes.filter((node) => nodeHealthOf(status, node).tone === "good").length;
+  return {
+    tone: healthy === status.nodes.length ? "good" : "warn",
+    text: `${healthy} of ${status.nodes.length} healthy`,
+  };
+}

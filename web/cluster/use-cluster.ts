@@ -1,0 +1,33 @@
+import { useRef } from "preact/hooks";
+import { read } from "../api.ts";
+import { type Loaded, useLoad } from "../parts/use-load.ts";
+import { leaderOf, type Status } from "./health.ts";
+import { type Figures, type Point, pointBetween, type Sample } from "./rates.ts";
+
+const everyMs = 1_000;
+export const chartSpanMs = 60_000;
+
+let clockOffsetMs = 0;
+
+/** Returns the cluster's wall clock. Keys expire by this clock, and the browser's clock may differ from it. */
+export const clusterNowMs = () => Date.now() + clockOffsetMs;
+
+export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] }>;
+
+/** Asks for the status each second, on all pages, and keeps the points of the last minute. */
+export function useCluster(): Cluster {
+  const samples = useRef<Sample[]>([]);
+  const load = async () => {
+    const atMs = performance.now();
+    const askedMs = Date.now();
+    const [status, figures] = await Promise.all([read<Status>("status"), read<Figures>("figures")]);
+    const { wallTimeMs } = leaderOf(status) ?? {};
+    if (wallTimeMs) clockOffsetMs = wallTimeMs - askedMs;
+    const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
+    // A reload comes out of turn. Its short interval would give a false peak.
+    if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
+    samples.current = kept;
+    return { status, points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)) };
+  };
+  return useLoad(load, [], everyMs);
+}

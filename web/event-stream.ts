@@ -1,0 +1,58 @@
+/** Reads the server-sent events of a watch. The browser's EventSource cannot send the header with the token. */
+import { ApiError, hexKey, request } from "./api.ts";
+
+export interface KeyEvent {
+  readonly type: "put" | "delete" | "expired";
+  readonly revision: number;
+}
+
+/** The place at which a watch continues after a pause or a lost connection. */
+export interface Position {
+  lastId?: string;
+}
+
+interface Listener {
+  events(events: KeyEvent[]): void;
+  connected(isConnected: boolean): void;
+}
+
+const reconnectMs = 1_000;
+
+/**
+ * Reports the changes below a prefix until `signal` aborts. When a stream ends, a new one continues it.
+ * Rejects when the server refuses a new stream, for example because the history no longer has the next change.
+ */
+export async function watchPrefix(
+  prefix: string,
+  position: Position,
+  signal: AbortSignal,
+  listener: Listener,
+): Promise<void> {
+  const query = { encoding: "hex", prefix: hexKey(prefix) };
+  while (!signal.aborted) {
+    try {
+      const headers = position.lastId === undefined ? {} : { "Last-Event-ID": position.lastId };
+      const response = await request("GET", "watch", { query, headers, signal });
+      listener.connected(true);
+      await readEvents(response, position, listener);
+    } catch (error) {
+      if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
+    }
+    listener.connected(false);
+    await new Promise((resolve) => setTimeout(resolve, reconnectMs));
+  }
+}
+
+async function readEvents(response: Response, position: Position, listener: Listener): Promise<void> {
+  const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+  let rest = "";
+  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    const blocks = (rest + chunk.value).split("\n\n");
+    rest = blocks.pop()!;
+    const messages = blocks.map((block) =>
+      Object.fromEntries(block.split("\n").map((line) => line.split(/: (.*)/s))),
+    );
+    listener.events(messages.filter(({ event, data }) => data && !event).map(({ data }) => JSON.parse(data)));
+    position.lastId = messages.findLast(({ id }) => id)?.id ?? position.lastId;
+  }
+}

@@ -1,0 +1,66 @@
+/** Reads and changes one key. Each change names the version that the user has seen, so it never overwrites an unseen one. */
+import { ApiError, hasStatus, hexKey, type Query, request } from "../api.ts";
+import type { Bytes } from "../byte-text.ts";
+import { clusterNowMs } from "../cluster/use-cluster.ts";
+
+export interface Version {
+  readonly value: Bytes;
+  readonly created: number;
+  readonly modified: number;
+  readonly count: number;
+  readonly lease: string | undefined;
+  readonly expires: string | undefined;
+}
+
+/** Returns null when the key does not exist. */
+export async function getKey(key: string, revision?: number): Promise<Version | null> {
+  try {
+    const response = await request("GET", `kv/${hexKey(key)}`, { query: { encoding: "hex", revision } });
+    const header = (name: string) => response.headers.get(`Kvraft-${name}`) ?? undefined;
+    return {
+      value: new Uint8Array(await response.arrayBuffer()),
+      created: Number(header("Created")),
+      modified: Number(header("Modified")),
+      count: Number(header("Count")),
+      lease: header("Lease"),
+      expires: header("Expires"),
+    };
+  } catch (error) {
+    if (hasStatus(error, 404)) return null;
+    throw error;
+  }
+}
+
+async function change(method: string, key: string, seen: Version | null, body: Bytes | null, query: Query) {
+  const headers = seen ? { "If-Match": `"${seen.modified}"` } : { "If-None-Match": "*" };
+  try {
+    await request(method, `kv/${hexKey(key)}`, { query: { encoding: "hex", ...query }, headers, body });
+  } catch (error) {
+    if (!hasStatus(error, 412)) throw error;
+    const found = seen ? `The key has changed since revision ${seen.modified}` : "The key exists already";
+    throw new ApiError(412, `${found}. Nothing was written.`);
+  }
+}
+
+/** Keeps the lease of the key. `ttl` is a duration, `keep`, or empty for none. */
+export function putKey(key: string, seen: Version | null, value: Bytes, ttl: string): Promise<void> {
+  return change("PUT", key, seen, value, { ttl: ttl || undefined, lease: seen?.lease });
+}
+
+export const keptTtl = (seen: Version | null) => (seen?.expires ? "keep" : "");
+
+export function deleteKey(key: string, seen: Version): Promise<void> {
+  return change("DELETE", key, seen, null, {});
+}
+
+/** Brings back a key from the history, with its lease and the rest of its time to live. */
+export async function undoDeletion(key: string, deletedAt: number): Promise<void> {
+  const old = await getKey(key, deletedAt - 1);
+  if (old === null) throw new Error("The history has no value from before the deletion.");
+  const restMs = old.expires === undefined ? undefined : Math.ceil(Date.parse(old.expires) - clusterNowMs());
+  if (restMs !== undefined && restMs <= 0)
+    throw new Error(
+      "The key's time to live is over. Restore a version from the history to keep the key without one.",
+    );
+  await change("PUT", key, null, old.value, { ttl: restMs && `${restMs}ms`, lease: old.lease });
+}

@@ -1,0 +1,151 @@
+import { useState } from "preact/hooks";
+import { hexKey, read } from "../api.ts";
+import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
+import { clusterNowMs } from "../cluster/use-cluster.ts";
+import { Button, Dialog, useAction } from "../parts/controls.tsx";
+import { Badge, Card, emptyKey, Facts, Problem, Table } from "../parts/layout.tsx";
+import { useLoad } from "../parts/use-load.ts";
+import { count, duration } from "../quantities.ts";
+import { deleteKey, getKey, keptTtl, putKey, undoDeletion, type Version } from "./key-calls.ts";
+import { KeyEditor } from "./key-editor.tsx";
+import { ValueView } from "./value-view.tsx";
+
+interface Change {
+  readonly type: string;
+  readonly revision: number;
+}
+
+const versionsPerPage = 10;
+
+function historyOf(key: string, limit: number, revision?: number) {
+  return read<{ versions: Change[]; more: boolean }>(`history/${hexKey(key)}`, {
+    encoding: "hex",
+    limit,
+    revision,
+  });
+}
+
+async function stateOf(key: string) {
+  const version = await getKey(key);
+  const last = version ? undefined : (await historyOf(key, 1)).versions[0];
+  return { version, deletedAt: last?.type === "put" ? undefined : last?.revision };
+}
+
+/** The details do not reload by themselves: a change must refer to the version that the user has looked at. */
+export function KeyDetails({ name }: { name: string }) {
+  const { data, error } = useLoad(() => stateOf(name), []);
+  const [edited, setEdited] = useState<Version>();
+  const action = useAction();
+  const { version, deletedAt } = data ?? {};
+  return (
+    <div class="stack">
+      <section class="card" aria-label="Key">
+        <div class="head">
+          <h2 class="code">{name || emptyKey}</h2>
+          {version && (
+            <Button writes shortcut="e" onClick={() => setEdited(version)}>
+              Edit
+            </Button>
+          )}
+          {version && (
+            <Button
+              writes
+              shortcut="Delete"
+              class="danger"
+              onClick={() => action.run(() => deleteKey(name, version))}
+            >
+              Delete
+            </Button>
+          )}
+          {deletedAt && (
+            <Button
+              writes
+              shortcut="u"
+              class="primary"
+              onClick={() => action.run(() => undoDeletion(name, deletedAt))}
+            >
+              Undo
+            </Button>
+          )}
+        </div>
+        <Problem error={error ?? action.error} />
+        {version && <Facts of={factsOf(version)} />}
+        {version && <ValueView value={version.value} />}
+        {version === null && (
+          <p class="empty" role="status">
+            {deletedAt ? `This key was deleted at revision ${deletedAt}.` : "This key does not exist."}
+          </p>
+        )}
+      </section>
+      {data && <History name={name} current={data.version} />}
+      {edited && <KeyEditor name={name} version={edited} close={() => setEdited(undefined)} />}
+    </div>
+  );
+}
+
+function factsOf({ created, modified, count: writes, lease, expires }: Version) {
+  const restMs = expires === undefined ? 0 : Date.parse(expires) - clusterNowMs();
+  const lifetime = expires && (
+    <time title={expires}>{restMs > 0 ? `in ${duration(restMs)}` : "has expired"}</time>
+  );
+  return {
+    Modified: `revision ${modified}`,
+    Created: `revision ${created}`,
+    Writes: count(writes),
+    Expires: lifetime ?? (lease ? "with its lease" : "never"),
+    Lease: lease,
+  };
+}
+
+function History({ name, current }: { name: string; current: Version | null }) {
+  const [newest, setNewest] = useState<number>();
+  const [shown, show] = useState<{ revision: number; value: Bytes }>();
+  const { data, error } = useLoad(() => historyOf(name, versionsPerPage, newest), [newest]);
+  const action = useAction();
+  const restore = (value: Bytes) => {
+    show(undefined);
+    action.run(() => putKey(name, current, value, keptTtl(current)));
+  };
+  const pages = (
+    <>
+      {newest && <Button onClick={() => setNewest(undefined)}>Newest</Button>}
+      {data?.more && <Button onClick={() => setNewest(data.versions.at(-1)!.revision - 1)}>Older</Button>}
+    </>
+  );
+  return (
+    <Card title="History" actions={pages}>
+      <Problem error={error ?? action.error} />
+      <Table
+        rows={data?.versions}
+        idOf={({ revision }) => revision}
+        empty="The history has no version of this key."
+        columns={{
+          Revision: ({ revision }) => revision,
+          Value: (change) =>
+            change.type === "put" ? <code>{previewOf(change)}</code> : <Badge tone="bad">deleted</Badge>,
+          Actions: (change) =>
+            change.type === "put" && (
+              <Button
+                class="quiet"
+                aria-label={`Show revision ${change.revision}`}
+                onClick={() => show({ revision: change.revision, value: bytesIn(change, "value")! })}
+              >
+                Show
+              </Button>
+            ),
+        }}
+      />
+      {shown && (
+        <Dialog title={`Revision ${shown.revision}`} close={() => show(undefined)}>
+          <ValueView value={shown.value} />
+          <div class="buttons">
+            <Button onClick={() => show(undefined)}>Close</Button>
+            <Button writes class="primary" onClick={() => restore(shown.value)}>
+              Restore this value
+            </Button>
+          </div>
+        </Dialog>
+      )}
+    </Card>
+  );
+}

@@ -1,0 +1,42 @@
+import { useMemo, useState } from "preact/hooks";
+import { type Bytes, hexDump, indentedJson, plainTextOf } from "../byte-text.ts";
+import { Button, Choice } from "../parts/controls.tsx";
+import { download } from "../parts/download.ts";
+import { size } from "../quantities.ts";
+
+/** The layout of more text would make the page slow. */
+const shownBytesMax = 64 * 1024;
+
+/** Returns the value in each form that fits it, and the best of these forms. */
+function formsOf(value: Bytes) {
+  const start = value.slice(0, shownBytesMax);
+  const text = new TextDecoder().decode(start);
+  const json = indentedJson(text);
+  const forms: Record<string, string> = { Text: text, ...(json && { JSON: json }), Hex: hexDump(start) };
+  if (json?.includes("\n")) return { forms, best: "JSON" };
+  return { forms, best: plainTextOf(value) === undefined ? "Hex" : "Text" };
+}
+
+export function ValueView({ value }: { value: Bytes }) {
+  const { forms, best } = useMemo(() => formsOf(value), [value]);
+  const [chosen, choose] = useState("");
+  const form = chosen in forms ? chosen : best;
+  return (
+    <div class="value">
+      <div class="head">
+        <Choice label="View" options={Object.keys(forms)} chosen={form} choose={choose} />
+        <small>
+          {value.length > shownBytesMax && `first ${size(shownBytesMax)} of `}
+          {size(value.length)}
+        </small>
+        <Button class="quiet" onClick={() => download("value.bin", value)}>
+          Download
+        </Button>
+      </div>
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll the value. */}
+      <pre tabIndex={0} class={form.toLowerCase()}>
+        {forms[form]}
+      </pre>
+    </div>
+  );
+}

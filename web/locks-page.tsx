@@ -1,0 +1,144 @@
+import { useState } from "preact/hooks";
+import { read, request } from "./api.ts";
+import { keyIn, previewOf } from "./byte-text.ts";
+import { Button, ChangeButton, Dialog } from "./parts/controls.tsx";
+import { Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { useLoad } from "./parts/use-load.ts";
+import { count, duration } from "./quantities.ts";
+
+/** The key of a program that holds a lock or waits for it. */
+interface Contender {
+  readonly lease: string;
+  readonly created: number;
+}
+
+interface Lock {
+  readonly holder: Contender;
+  readonly waiters: readonly Contender[];
+}
+
+interface Lease {
+  readonly id: string;
+  readonly ttlMs: number;
+  readonly remainingMs: number;
+  readonly keyCount: number;
+}
+
+const everyMs = 2_000;
+/** Longer lists are for the command line. */
+const leasesMax = 100;
+const waitersMax = 3;
+
+export function LocksPage() {
+  const locks = useLoad(() => read<{ locks: Lock[]; more: boolean }>("locks"), [], everyMs);
+  const leases = useLoad(
+    () => read<{ leases: Lease[]; more: boolean }>("leases", { limit: leasesMax }),
+    [],
+    everyMs,
+  );
+  const heldBy = (id: string) =>
+    locks.data?.locks.filter(({ holder }) => holder.lease === id).map((lock) => keyIn(lock, "name"));
+  return (
+    <>
+      <PageHead title="Locks and leases" />
+      <Card title="Locks" actions={locks.data?.more && <small>There may be more locks than these.</small>}>
+        <Problem error={locks.error} />
+        <Table
+          rows={locks.data?.locks}
+          idOf={(lock) => keyIn(lock, "name")}
+          empty="Nobody holds a lock. Try: kvraft lock backup -- sleep 60"
+          columns={{
+            Lock: (lock) => <b class="code">{keyIn(lock, "name")}</b>,
+            Holder: ({ holder }) => (
+              <>
+                {previewOf(holder)}
+                <small>lease {holder.lease}</small>
+              </>
+            ),
+            Fence: ({ holder }) => holder.created,
+            Waiting: ({ waiters }) => (
+              <>
+                {count(waiters.length)}
+                <small>
+                  {waiters
+                    .slice(0, waitersMax)
+                    .map((waiter) => previewOf(waiter) || waiter.lease)
+                    .join(", ")}
+                </small>
+              </>
+            ),
+          }}
+        />
+      </Card>
+      <Card
+        title="Leases"
+        actions={leases.data?.more && <small>kvraft lease list shows the other leases, too.</small>}
+      >
+        <Problem error={leases.error} />
+        <Table
+          rows={leases.data?.leases}
+          idOf={({ id }) => id}
+          empty="There are no leases."
+          columns={{
+            Lease: ({ id }) => <code>{id}</code>,
+            Remaining: ({ remainingMs, ttlMs }) => (
+              <>
+                <progress aria-label="Remaining time" max={ttlMs} value={remainingMs} />
+                <small>
+                  {duration(remainingMs)} of {duration(ttlMs)}
+                </small>
+              </>
+            ),
+            Holds: ({ id }) => <code>{heldBy(id)?.join(", ") || "–"}</code>,
+            Actions: (lease) => <LeaseActions {...lease} />,
+          }}
+        />
+      </Card>
+    </>
+  );
+}
+
+function LeaseActions({ id, keyCount }: Lease) {
+  const [isOpen, setOpen] = useState(false);
+  return (
+    <>
+      <Button class="quiet" onClick={() => setOpen(true)}>
+        Show {count(keyCount)} {keyCount === 1 ? "key" : "keys"}
+      </Button>
+      {isOpen && (
+        <Dialog title={`Keys of lease ${id}`} close={() => setOpen(false)}>
+          <LeaseKeys id={id} />
+          <div class="buttons">
+            <Button onClick={() => setOpen(false)}>Close</Button>
+          </div>
+        </Dialog>
+      )}
+      <ChangeButton
+        class="quiet danger"
+        label="Revoke"
+        title={`Revoke lease ${id}`}
+        submit={() => request("DELETE", `leases/${id}`)}
+      >
+        <p>
+          This deletes the keys of the lease and frees its locks, although their holder may still be working.
+          You cannot undo it.
+        </p>
+      </ChangeButton>
+    </>
+  );
+}
+
+function LeaseKeys({ id }: { id: string }) {
+  const { data, error } = useLoad(() => read<{ keys: object[] }>(`leases/${id}`), []);
+  return (
+    <>
+      <Problem error={error} />
+      <Table
+        rows={data?.keys}
+        idOf={keyIn}
+        empty="The lease has no keys."
+        columns={{ Key: (key) => <KeyLink name={keyIn(key)} /> }}
+      />
+    </>
+  );
+}

@@ -1,0 +1,142 @@
+import { render } from "preact";
+import { useEffect, useState } from "preact/hooks";
+import { hasToken, read, sendJson, setToken } from "./api.ts";
+import { ClusterPage } from "./cluster/cluster-page.tsx";
+import { healthOf } from "./cluster/health.ts";
+import { useCluster } from "./cluster/use-cluster.ts";
+import { KeysPage } from "./keys/keys-page.tsx";
+import { LocksPage } from "./locks-page.tsx";
+import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
+import { Badge, type Parent, Problem } from "./parts/layout.tsx";
+import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
+import { useLoad } from "./parts/use-load.ts";
+import { runShortcut, ShortcutHelp } from "./shortcuts.tsx";
+import { applyTheme, switchTheme } from "./theme.ts";
+import { UsersPage } from "./users-page.tsx";
+import { WatchPage } from "./watch-page.tsx";
+
+interface Access {
+  readonly usersOn: boolean;
+  readonly user?: string;
+  readonly writesAllowed: boolean;
+}
+
+const accessEveryMs = 5_000;
+const titles = ["Cluster", "Keys", "Watch", "Locks", "Users"] as const;
+
+/** A login or a logout starts the page anew, so that no data of the earlier user stays. */
+function Console() {
+  const [logins, setLogins] = useState(0);
+  useWindowEvent("login", () => setLogins(logins + 1));
+  return <Session key={logins} />;
+}
+
+function Session() {
+  const { data: access, error } = useLoad(() => read<Access>("auth"), [], accessEveryMs);
+  if (access && (!access.usersOn || access.user)) return <Pages {...access} />;
+  return (
+    <>
+      <Header />
+      <main>
+        <Problem error={error} />
+        {access && <Login />}
+      </main>
+    </>
+  );
+}
+
+function Header({ children }: Parent) {
+  return (
+    <header>
+      <span class="brand">
+        <img src="console/icon.svg" alt="" width="26" height="26" />
+        kvraft
+      </span>
+      {children}
+      <Button
+        class="icon theme"
+        shortcut="t"
+        aria-label="Light or dark"
+        title="Light or dark"
+        onClick={switchTheme}
+      />
+      <ShortcutHelp />
+    </header>
+  );
+}
+
+function Login() {
+  useEffect(() => document.querySelector("input")?.focus(), []);
+  const logIn: Submit = async (field) => {
+    const response = await sendJson("POST", "login", { user: field("user"), password: field("password") });
+    setToken((await response.json()).token);
+  };
+  return (
+    <div class="card login">
+      <h1>Log in</h1>
+      <Form verb="Log in" submit={logIn}>
+        {!isSecureContext && (
+          <p class="note warn">This connection has no TLS. Others on the network can read your password.</p>
+        )}
+        <Field label="User" name="user" autocomplete="username" required />
+        <Field label="Password" name="password" type="password" autocomplete="current-password" required />
+      </Form>
+    </div>
+  );
+}
+
+function Pages({ usersOn, user, writesAllowed }: Access) {
+  const { page, query } = useRoute();
+  const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
+  const cluster = useCluster();
+  const health = healthOf(cluster.data?.status, cluster.error);
+  useEffect(() => {
+    document.title = `${shown} · ${health.text} · kvraft`;
+  }, [shown, health.text]);
+  const prefix = query.get("prefix") ?? "";
+  return (
+    <MayWrite.Provider value={writesAllowed}>
+      <Header>
+        <nav>
+          {titles.map((title, at) => (
+            <a
+              key={title}
+              href={linkTo(title.toLowerCase())}
+              aria-keyshortcuts={`${at + 1}`}
+              aria-current={title === shown ? "page" : undefined}
+            >
+              {title}
+            </a>
+          ))}
+        </nav>
+        <span role="status">
+          <Badge tone={health.tone}>{health.text}</Badge>
+        </span>
+        {user &&
+          (hasToken() ? (
+            <Button class="quiet account" onClick={() => setToken(undefined)}>
+              Log out {user}
+            </Button>
+          ) : (
+            <Badge>{user}</Badge>
+          ))}
+      </Header>
+      <main>
+        {!writesAllowed && (
+          <p class="note plain">
+            This console is read-only. To make changes, turn users on or set http.allowWrites.
+          </p>
+        )}
+        {shown === "Cluster" && <ClusterPage {...cluster} />}
+        {shown === "Keys" && <KeysPage prefix={prefix} selected={query.get("key") ?? undefined} />}
+        {shown === "Watch" && <WatchPage prefix={prefix} />}
+        {shown === "Locks" && <LocksPage />}
+        {shown === "Users" && <UsersPage usersOn={usersOn} />}
+      </main>
+    </MayWrite.Provider>
+  );
+}
+
+applyTheme();
+addEventListener("keydown", runShortcut);
+render(<Console />, document.getElementById("console")!);

@@ -1,0 +1,105 @@
+import type { ComponentChildren } from "preact";
+import { linkTo } from "./route.ts";
+
+export interface Parent {
+  readonly children?: ComponentChildren;
+}
+
+export function PageHead({ title, children }: Parent & { title: string }) {
+  return (
+    <div class="head">
+      <h1>{title}</h1>
+      {children}
+    </div>
+  );
+}
+
+export function Card({ title, actions, children }: Parent & { title: string; actions?: ComponentChildren }) {
+  return (
+    <section class="card" aria-label={title}>
+      <div class="head">
+        <h2>{title}</h2>
+        {actions}
+      </div>
+      {children}
+    </section>
+  );
+}
+
+export type Tone = "good" | "warn" | "bad" | "accent" | "plain";
+
+export function Badge({ tone = "plain", children }: Parent & { tone?: Tone }) {
+  return <span class={`badge ${tone}`}>{children}</span>;
+}
+
+export function Problem({ error }: { error: Error | undefined }) {
+  return error ? (
+    <p class="note bad" role="alert">
+      {error.message}
+    </p>
+  ) : null;
+}
+
+/** Shows the facts that have a value. */
+export function Facts({ of }: { of: Record<string, ComponentChildren> }) {
+  const facts = Object.entries(of).filter(([, value]) => value !== undefined);
+  return (
+    <dl class="facts">
+      {facts.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export const emptyKey = "(empty key)";
+
+export function KeyLink({ name }: { name: string }) {
+  return (
+    <a class="code" href={linkTo("keys", { key: name })}>
+      {name || emptyKey}
+    </a>
+  );
+}
+
+interface TableProps<Row> {
+  /** Undefined while the rows are loading. */
+  readonly rows: readonly Row[] | undefined;
+  readonly idOf: (row: Row) => string | number;
+  readonly columns: Record<string, (row: Row) => ComponentChildren>;
+  readonly empty: string;
+}
+
+/** On a narrow screen each row becomes a block, in which `data-column` labels the cells. */
+export function Table<Row>({ rows, idOf, columns, empty }: TableProps<Row>) {
+  if (rows === undefined) return null;
+  if (rows.length === 0) return <p class="empty">{empty}</p>;
+  const cells = Object.entries(columns);
+  return (
+    <table>
+      <thead>
+        <tr>
+          {cells.map(([name]) => (
+            <th key={name} scope="col" data-column={name}>
+              {name}
+            </th>
+          ))}
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={idOf(row)}>
+            {cells.map(([name, cell]) => (
+              <td key={name} data-column={name}>
+                <div>{cell(row)}</div>
+              </td>
+            ))}
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  );
+}

@@ -1,0 +1,24 @@
+/** The address holds the page and its selection, such as `#keys?key=a`. So links, bookmarks and the back button work. */
+import { useLayoutEffect, useState } from "preact/hooks";
+import { type Query, queryText } from "../api.ts";
+
+export interface Route {
+  readonly page: string;
+  readonly query: URLSearchParams;
+}
+
+export const linkTo = (page: string, query: Query = {}) => `#${page}${queryText(query)}`;
+
+export function useWindowEvent(name: string, listener: () => void): void {
+  useLayoutEffect(() => {
+    addEventListener(name, listener);
+    return () => removeEventListener(name, listener);
+  });
+}
+
+export function useRoute(): Route {
+  const [hash, setHash] = useState(location.hash);
+  useWindowEvent("hashchange", () => setHash(location.hash));
+  const [page = "", query] = hash.slice(1).split(/\?(.*)/);
+  return { page, query: new URLSearchParams(query) };
+}

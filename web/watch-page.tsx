@@ -1,0 +1,102 @@
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { keyIn, previewOf } from "./byte-text.ts";
+import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
+import { Button, PrefixSearch } from "./parts/controls.tsx";
+import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
+import { linkTo } from "./parts/route.ts";
+import { count } from "./quantities.ts";
+
+/** The page keeps this many changes, and draws them this often. So a busy cluster does not freeze the browser. */
+const rowsMax = 200;
+const drawEveryMs = 150;
+
+const tones = { put: "good", delete: "bad", expired: "warn" } as const;
+
+function rowOf(event: KeyEvent, number: number) {
+  const { type, revision } = event;
+  return {
+    number,
+    type,
+    revision,
+    key: keyIn(event),
+    value: previewOf(event),
+    time: new Date().toTimeString().slice(0, 8),
+  };
+}
+
+export function WatchPage({ prefix }: { prefix: string }) {
+  const [starts, setStarts] = useState(0);
+  return (
+    <>
+      <PageHead title="Watch">
+        <PrefixSearch
+          prefix={prefix}
+          change={(text) => location.replace(linkTo("watch", { prefix: text }))}
+        />
+        <Button onClick={() => setStarts(starts + 1)}>Start again</Button>
+      </PageHead>
+      <Changes key={`${starts} ${prefix}`} prefix={prefix} />
+    </>
+  );
+}
+
+function Changes({ prefix }: { prefix: string }) {
+  const received = useRef<ReturnType<typeof rowOf>[]>([]);
+  const position = useRef<Position>({});
+  const [rows, setRows] = useState(received.current);
+  const [isPaused, setPaused] = useState(false);
+  const [isConnected, connected] = useState(false);
+  const [error, setError] = useState<Error>();
+  useLayoutEffect(() => {
+    if (isPaused) return undefined;
+    const events = (all: KeyEvent[]) => {
+      const total = (received.current[0]?.number ?? 0) + all.length;
+      const newest = all
+        .slice(-rowsMax)
+        .reverse()
+        .map((event, at) => rowOf(event, total - at));
+      received.current = [...newest, ...received.current].slice(0, rowsMax);
+    };
+    const stop = new AbortController();
+    watchPrefix(prefix, position.current, stop.signal, { events, connected }).catch(setError);
+    const timer = setInterval(() => setRows(received.current), drawEveryMs);
+    return () => {
+      stop.abort();
+      clearInterval(timer);
+    };
+  }, [isPaused, prefix]);
+  const total = rows[0]?.number ?? 0;
+  const actions = !error && (
+    <>
+      <small>
+        {total > rowsMax && `the last ${rowsMax} of `}
+        {count(total)} received
+      </small>
+      {isPaused ? (
+        <Badge>Paused</Badge>
+      ) : (
+        <Badge tone={isConnected ? "good" : "warn"}>{isConnected ? "Live" : "Connecting"}</Badge>
+      )}
+      <Button shortcut="p" onClick={() => setPaused(!isPaused)}>
+        {isPaused ? "Continue" : "Pause"}
+      </Button>
+    </>
+  );
+  return (
+    <Card title="Changes" actions={actions}>
+      <Problem error={error} />
+      <Table
+        rows={rows}
+        idOf={({ number }) => number}
+        empty="Changes appear here as they happen."
+        columns={{
+          Received: ({ time }) => time,
+          Revision: ({ revision }) => revision,
+          Change: ({ type }) => <Badge tone={tones[type]}>{type}</Badge>,
+          Key: ({ key }) => <KeyLink name={key} />,
+          Value: ({ value }) => value && <code>{value}</code>,
+        }}
+      />
+    </Card>
+  );
+}
