@@ -8,6 +8,7 @@ import { certRevokeCommand } from "./cert/revoke.ts";
 import { certServerCommand } from "./cert/server.ts";
 import { certShowCommand } from "./cert/show.ts";
 import { accessCommands, clusterCommands, keyCommands, lifetimeCommands } from "./client-commands.ts";
+import { configShowCommand } from "./config-show.ts";
 import type { Command, CommandGroup, Context } from "./context.ts";
 import { devCommand } from "./dev/dev.ts";
 import { doctorCommand } from "./doctor.ts";
@@ -54,7 +55,10 @@ export const groups: readonly CommandGroup[] = [
       authResetCommand,
     ],
   },
-  { title: "Other", commands: [completionCommand, manCommand, versionCommand, helpCommand] },
+  {
+    title: "Other",
+    commands: [configShowCommand, completionCommand, manCommand, versionCommand, helpCommand],
+  },
 ];
 
 export const commands: readonly Command[] = groups.flatMap((group) => group.commands);

@@ -235,6 +235,8 @@ export interface Settings {
   readonly endpoints: string | undefined;
   readonly user?: string | undefined;
   readonly timeoutMs: number | undefined;
+  /** Only at the prompt of `repl`: the timeout of its client, which may come from a file. */
+  readonly clientTimeoutMs?: number;
   readonly tls?: ClientTlsConfig;
   readonly format: "plain" | "json";
   readonly encoding: Encoding;

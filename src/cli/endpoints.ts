@@ -5,7 +5,7 @@ import {
   configBytesMax,
   defaultTimeoutMs,
 } from "../config/config.ts";
-import { misspeltClientVariables } from "../config/given-settings.ts";
+import { GivenSettings, misspeltClientVariables } from "../config/given-settings.ts";
 import { type Address, formatAddress, parseAddress, splitServers } from "../lib/address.ts";
 import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
@@ -38,14 +38,19 @@ const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ h
  *
  * The timeout comes from --timeout, or from the configuration file that was read. The file of --config is read even
  * when --endpoints gives the servers, because it may set the timeout and the cluster.
+ * Afterwards, `record.used` has the settings of the file that was read.
  */
-export async function resolveEndpoints(context: Context, settings: Settings): Promise<Endpoints> {
+export async function resolveEndpoints(
+  context: Context,
+  settings: Settings,
+  record = new GivenSettings({}),
+): Promise<Endpoints> {
   for (const { name, near } of misspeltClientVariables({ ...context.environment }))
     context.stderr.write(`kvraft: warning: ${name} is no variable of kvraft; did you mean ${near}?\n`);
   const listed = listedEndpoints(context, settings);
   const file =
     listed === undefined || settings.configPath !== undefined
-      ? await readConfigFile(context, settings)
+      ? await readConfigFile(context, settings, record)
       : undefined;
   const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
   const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
@@ -91,9 +96,10 @@ function listedEndpoints(
 async function readConfigFile(
   context: Context,
   settings: Settings,
+  record: GivenSettings,
 ): Promise<{ path: string; config: ClientConfig } | undefined> {
   if (settings.configPath !== undefined) {
-    const config = await readOne(context, settings.configPath);
+    const config = await readOne(context, settings.configPath, record);
     if (config !== undefined) return { path: settings.configPath, config };
     throw new KvraftError(
       "NOT_FOUND",
@@ -110,15 +116,19 @@ async function readConfigFile(
         "text; correct the variable, or name the servers with --endpoints",
     );
   for (const path of ["kvraft.client.yml", `${userFolder}/kvraft/client.yml`]) {
-    const config = await readOne(context, path);
+    const config = await readOne(context, path, record);
     if (config !== undefined) return { path, config };
   }
   return undefined;
 }
 
-async function readOne(context: Context, path: string): Promise<ClientConfig | undefined> {
+async function readOne(
+  context: Context,
+  path: string,
+  record: GivenSettings,
+): Promise<ClientConfig | undefined> {
   const content = await context.readFile(path, configBytesMax);
-  return content === undefined ? undefined : parseClientConfig(configText(content, path), path);
+  return content === undefined ? undefined : parseClientConfig(configText(content, path), path, record);
 }
 
 /** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is not valid UTF-8. */

@@ -12,11 +12,15 @@ import { Problems, parseMapping } from "./yaml-mapping.ts";
 /**
  * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Also accepts a server's
  * configuration file, even one without `me`, and takes only `servers` from it. Throws one KvraftError (CONFIG) that lists
- * all problems.
+ * all problems. Afterwards, `record.used` has the settings of the file.
  */
-export function parseClientConfig(text: string, fileName: string): ClientConfig {
+export function parseClientConfig(
+  text: string,
+  fileName: string,
+  record = new GivenSettings({}),
+): ClientConfig {
   const problems = new Problems(fileName);
-  const file = parseMapping(text, problems, "a mapping with the key servers");
+  const file = parseMapping(text, problems, "a mapping with the key servers", record);
   if (serverKeys.some((key) => key !== "servers" && key !== "tls" && file.has(key))) {
     const given = new GivenSettings(
       {},

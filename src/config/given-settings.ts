@@ -15,6 +15,13 @@ export interface GivenSetting {
   readonly from: string;
 }
 
+/** A setting as `kvraft config show` prints it. `source` is a flag, a variable, `file:line`, or "the default". */
+export interface UsedSetting {
+  readonly setting: string;
+  readonly value: string | null;
+  readonly source: string;
+}
+
 const prefix = "KVRAFT_";
 /** Environment variables that only client commands read. `kvraft server` ignores them. */
 const clientVariables: readonly string[] = [
@@ -44,6 +51,7 @@ export class GivenSettings {
   readonly #variables = new Map<string, string>();
   /** Every variable name that `find` has looked up, set or not. `unknown` uses them as the list of valid names. */
   readonly #known = new Set<string>();
+  readonly #used = new Map<string, UsedSetting>();
 
   constructor(
     environment: Readonly<Record<string, string | undefined>>,
@@ -60,6 +68,19 @@ export class GivenSettings {
   /** Whether KVRAFT_SERVERS is set, which lets a server start without a configuration file. */
   get hasServers(): boolean {
     return this.#variables.has(variableOf("servers"));
+  }
+
+  /** The settings that the parser has read. A list or a mapping is represented by its parts. */
+  get used(): UsedSetting[] {
+    const paths = [...this.#used.keys()];
+    const hasParts = (whole: string) =>
+      paths.some((path) => path.startsWith(`${whole}.`) || path.startsWith(`${whole}[`));
+    return [...this.#used.values()].filter(({ setting }) => !hasParts(setting));
+  }
+
+  /** Records a setting for `used`. A lookup that finds nothing does not erase a default. */
+  record(setting: string, value: string | null, source = "the default"): void {
+    if (value !== null || !this.#used.has(setting)) this.#used.set(setting, { setting, value, source });
   }
 
   find(path: string): GivenSetting | undefined {

@@ -37,13 +37,20 @@ export function readDuration(
   otherwise: number,
 ): number | undefined {
   const wanted = `a duration from ${formatDuration(range.min)} to ${formatDuration(range.max)}, such as 50ms or 5s`;
-  return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseDuration, range));
+  return read(
+    from,
+    key,
+    wanted,
+    otherwise,
+    ({ scalar }) => quantity(scalar, parseDuration, range),
+    formatDuration,
+  );
 }
 
 /** Reads a size such as `8MiB`, or a number of bytes. Returns bytes. */
 export function readSize(from: Mapping, key: string, range: Range, otherwise: number): number | undefined {
   const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)}, such as 64KiB or 8MiB`;
-  return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range));
+  return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
 }
 
 /** Reads `true` or `false`. An environment variable gives them as text. */
@@ -139,9 +146,13 @@ function read<T>(
   wanted: string,
   otherwise: T | undefined,
   accept: (located: Located) => T | undefined,
+  format: (value: T) => string = String,
 ): T | undefined {
   const located = from.get(key);
-  if (located === undefined && otherwise !== undefined) return otherwise;
+  if (located === undefined && otherwise !== undefined) {
+    from.recordDefault(key, format(otherwise));
+    return otherwise;
+  }
   const value = located === undefined ? undefined : accept(located);
   if (value === undefined)
     from.problems.add(

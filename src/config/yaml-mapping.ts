@@ -140,6 +140,24 @@ export class Mapping {
   }
 
   get(key: string): Located | undefined {
+    const located = this.#find(key);
+    if (located !== undefined) return this.#recorded(located);
+    this.#source.given.record(this.pathOf(key), null);
+    return undefined;
+  }
+
+  /** Records that the absent `key` has this default, for `kvraft config show`. */
+  recordDefault(key: string, shown: string): void {
+    this.#source.given.record(this.pathOf(key), shown || null);
+  }
+
+  #recorded(located: Located): Located {
+    const { key, scalar, shown, line } = located;
+    this.#source.given.record(key, String(scalar ?? shown), this.problems.nameOf(line));
+    return located;
+  }
+
+  #find(key: string): Located | undefined {
     const path = this.pathOf(key);
     const given = this.#source.given.find(path);
     if (given !== undefined)
@@ -204,7 +222,7 @@ export class Mapping {
     const seq = source === this.#source ? located?.node : source.root;
     if (located !== undefined && isSeq(seq))
       return seq.items.map((item, index) => ({
-        ...locate(source, item as Node | null, `${located.key}[${index}]`, located.line),
+        ...this.#recorded(locate(source, item as Node | null, `${located.key}[${index}]`, located.line)),
         source,
       }));
     this.problems.add(this.lineOf(key), this.pathOf(key), located?.shown ?? "nothing", wanted);

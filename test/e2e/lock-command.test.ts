@@ -5,6 +5,7 @@ import type { KVClient } from "kvraft";
 import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, track } from "./processes.ts";
+import { Terminal } from "./terminal.ts";
 import { until } from "./wait.ts";
 
 // Goal: `kvraft lock` and `kvraft elect` run a command only while they hold the lock, whatever happens to the processes.
@@ -172,4 +173,24 @@ test("lease renew --keep-alive goes on until the lease is revoked", async () => 
   await keeper.printed("OK");
   await lease.revoke();
   expect(await keeper.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("lease not found") });
+});
+
+test("at the prompt, Ctrl-C ends the command under a lock, or a request to a hanging server, and the prompt continues", async () => {
+  const terminal = new Terminal(["repl", "-e", cluster.endpoints, "--timeout", "1h"], cluster.folder, {
+    KVRAFT_HISTFILE: "",
+  });
+  await terminal.see(`${cluster.endpoints} (leader) >> `);
+  terminal.press("lock prompt -- sh -c 'cat; echo $((6 * 7))s; exec sleep 100'\r");
+  await terminal.see("42s");
+  terminal.press("\x03");
+  await terminal.see(">> ");
+  expect(await client.count({ prefix: "prompt/" })).toBe(0);
+  cluster.pause(0);
+  terminal.press("put hanging 1\r");
+  await terminal.see("hanging 1\r");
+  terminal.press("\x03");
+  await terminal.see("kvraft: interrupted").finally(() => cluster.resume(0));
+  terminal.press("increment after 77\rexit\r");
+  await terminal.see("\n77\r\n");
+  expect(await terminal.ended()).toBe(0);
 });

@@ -90,7 +90,8 @@ async function runBlocks(blocks: readonly (readonly Step[])[]): Promise<void> {
   expect(wrong.join("\n\n")).toBe("");
 }
 
-test.each(pages.filter((page) => consoleBlocks(textOf(page)).length > 0))(
+// The Chinese README has the same blocks as the English one, as the next test shows.
+test.each(pages.filter((page) => page !== "README.zh-CN.md" && consoleBlocks(textOf(page)).length > 0))(
   "the commands in %s print what the page shows",
   async (page) => {
     const ports = [5001, 5002, 5003, 5004, 5011];
@@ -103,6 +104,18 @@ test.each(pages.filter((page) => consoleBlocks(textOf(page)).length > 0))(
   },
   110_000,
 );
+
+test("both READMEs have the same code, links, figures and structure", () => {
+  const outline = (page: string) =>
+    textOf(page).match(/```[\s\S]*?```|\]\((?!README)[^)]*\)|^#+ |^- |^\| |(?<=\| )[\d,.]+(?= \|)/gm);
+  expect(outline("README.zh-CN.md")).toEqual(outline("README.md"));
+});
+
+test("the README is short, and each page of docs/ is linked from it", () => {
+  const readme = textOf("README.md");
+  expect(readme.match(/\S*\w\S*/g)!.length).toBeLessThan(1200);
+  expect(pages.filter((page) => page.startsWith("docs/") && !readme.includes(`](${page}`))).toEqual([]);
+});
 
 test("every link between the pages leads to a file", () => {
   const places = ["*.md", "docs/*.md", "src/**/*.md", "test/**/*.md"];

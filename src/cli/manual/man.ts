@@ -62,6 +62,7 @@ function paragraphs(lines: readonly string[]): string[] {
     state = item !== null ? "item" : /^\S/.test(line) ? "text" : "between";
     if (item !== null) return [".TP", roff(item[1]!), roff(item[2]!)];
     if (state === "text") return before === "text" ? [roff(line)] : [".PP", roff(line)];
+    if (before === "item" && line !== "") return [".PP", roff(line)];
     return line === "" ? [] : [`.RS ${line.search(/\S/)}`, roff(line), ".RE"];
   });
 }

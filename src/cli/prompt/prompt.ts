@@ -3,7 +3,7 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { describeError, exitStatus, exitStatusOf } from "../exit-status.ts";
-import { labelOf } from "./cluster-label.ts";
+import { labelOf, labelOfError, refusedText } from "./cluster-label.ts";
 import { type Completion, complete } from "./completion.ts";
 import { History, historyLinesMax, historyPath } from "./history-file.ts";
 import { HistorySearch } from "./history-search.ts";
@@ -40,7 +40,11 @@ class Prompt {
   /** Names the endpoint and the leader. Empty until the servers have been asked. */
   #label = "";
   #isLooking = false;
-  readonly #lookTimer = setInterval(() => void this.#lookAtCluster(), lookEveryMs);
+  /** Does not repeat a refused request: each wrong password would delay the next login, and fill the audit log. */
+  readonly #lookTimer = setInterval(
+    () => this.#label === refusedText || void this.#lookAtCluster(),
+    lookEveryMs,
+  );
   /** Lines that were entered or pasted while another line is running. */
   readonly #waiting: string[] = [];
   /** The callback for the user's answer to a pending question, such as "Delete 5 keys?". Undefined when none is pending. */
@@ -75,8 +79,7 @@ class Prompt {
   async #lookAtCluster(): Promise<void> {
     if (this.#isLooking || !this.#isIdle) return;
     this.#isLooking = true;
-    // An error is left to the next command, which reports it.
-    const label = await this.#session.client.status().then(labelOf, () => undefined);
+    const label = await this.#session.client.status().then(labelOf, labelOfError);
     this.#isLooking = false;
     if (label === undefined || label.text === this.#label || !this.#isIdle) return;
     if (label.warning !== undefined)

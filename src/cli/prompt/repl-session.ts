@@ -212,7 +212,11 @@ export class ReplSession {
     this.#isStopped = false;
     const context: Context = {
       ...this.#context,
-      prompt: { isForPeople: this.#isForPeople, client: this.#client, timeoutMs: this.#settings.timeoutMs },
+      prompt: {
+        isForPeople: this.#isForPeople,
+        client: this.#client,
+        timeoutMs: this.#settings.clientTimeoutMs ?? this.#settings.timeoutMs,
+      },
       stdin: { ...input, isTerminal: terminal !== undefined },
       stdout: this.#stdout(),
       stderr: stderrFor(this.#format, this.#context.stderr),

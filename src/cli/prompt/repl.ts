@@ -32,7 +32,7 @@ export const replCommand: Command = {
   run: (context, call, groups) => {
     const settings = settingsOf(call);
     return withClient(context, settings, (client, timeoutMs) =>
-      runRepl(context, client, { ...settings, timeoutMs }, groups),
+      runRepl(context, client, { ...settings, clientTimeoutMs: timeoutMs }, groups),
     );
   },
 };

@@ -1,6 +1,6 @@
 import { hostname } from "node:os";
 import { configBytesMax, type ServerConfig } from "../../config/config.ts";
-import { GivenSettings } from "../../config/given-settings.ts";
+import { GivenSettings, type UsedSetting } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
@@ -42,14 +42,27 @@ export function checkSource(context: Context, call: Call, { path }: ServerSource
  */
 export async function readServerConfig(
   context: Context,
+  source: ServerSource,
+  warn?: (text: string) => void,
+): Promise<ServerConfig> {
+  return (await readSource(context, source, warn)).config;
+}
+
+/** Like `readServerConfig`, but returns each setting with the source of its value. */
+export async function readServerSettings(context: Context, source: ServerSource): Promise<UsedSetting[]> {
+  return (await readSource(context, source)).given.used;
+}
+
+async function readSource(
+  context: Context,
   { path, flags }: ServerSource,
   warn: (text: string) => void = (text) => context.stderr.write(`kvraft: warning: ${text}\n`),
-): Promise<ServerConfig> {
+): Promise<{ config: ServerConfig; given: GivenSettings }> {
   const text = path === undefined ? undefined : await textOf(context, path);
   const given = new GivenSettings({ ...context.environment }, flags, hostname());
   const { config, warnings } = parseServerConfig(text, path ?? "the environment", given);
   for (const warning of warnings) warn(warning);
-  return config;
+  return { config, given };
 }
 
 async function textOf(context: Context, path: string): Promise<string> {

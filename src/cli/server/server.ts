@@ -74,7 +74,7 @@ export const serverCommand: Command = {
   },
 };
 
-function sourceOf(call: Call): ServerSource {
+export function sourceOf(call: Call): ServerSource {
   const [path] = call.positionals;
   const flags = new Map<string, string>();
   if (call.settings.format === "json") flags.set("logFormat", "json");

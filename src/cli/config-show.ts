@@ -1,0 +1,90 @@
+import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
+import { formatDuration } from "../config/units.ts";
+import { formatAddress } from "../lib/address.ts";
+import { toUtf8 } from "../lib/bytes.ts";
+import { alignColumns } from "./columns.ts";
+import type { Command, Context, Settings } from "./context.ts";
+import { resolveEndpoints } from "./endpoints.ts";
+import { exitStatus } from "./exit-status.ts";
+import { jsonLine } from "./output.ts";
+import { showBytes } from "./prompt/quoting.ts";
+import { serverCommand, sourceOf } from "./server/server.ts";
+import { checkSource, readServerSettings } from "./server/server-file.ts";
+
+export const configShowCommand: Command = {
+  name: "config show",
+  foreignNames: ["config get", "config list", "settings", "env"],
+  summary: "Show each setting, and where its value comes from",
+  usage: "[server.yml]",
+  argumentsMin: 0,
+  argumentsMax: 1,
+  flags: serverCommand.flags.filter(({ name }) => ["me", "log-level", "log-format"].includes(name)),
+  details: [
+    "Without a file, shows the settings with which commands reach the servers. With a file, or with KVRAFT_SERVERS, shows",
+    "the settings that kvraft server would start with. It asks no running server, and shows no password.",
+    "",
+    "Flags override the environment, and the environment overrides files. A setting without a value is shown as -.",
+  ].join("\n"),
+  examples: [
+    "kvraft config show",
+    "kvraft config show -c config/client.yml",
+    "kvraft config show config/server1.yml",
+  ],
+  run: async (context, call) => {
+    // Here -o json is the format of the result, and not that of the server's log.
+    const source = sourceOf({ ...call, settings: { ...call.settings, format: "plain" } });
+    const hasServers =
+      call.settings.configPath === undefined && new GivenSettings({ ...context.environment }).hasServers;
+    const isServer = source.path !== undefined || call.flags.size > 0 || hasServers;
+    if (isServer) checkSource(context, call, source, configShowCommand);
+    const used = await (isServer
+      ? readServerSettings(context, source)
+      : clientSettings(context, call.settings));
+    const rows = used.map(({ setting, value, source: from }) => [
+      setting,
+      showBytes(toUtf8(value ?? "-")),
+      from,
+    ]);
+    const isJson = call.settings.format === "json";
+    context.stdout.write(
+      isJson ? used.map(jsonLine).join("") : alignColumns([["SETTING", "VALUE", "SOURCE"], ...rows]),
+    );
+    return exitStatus.done;
+  },
+};
+
+async function clientSettings(context: Context, settings: Settings): Promise<UsedSetting[]> {
+  const file = new GivenSettings({});
+  const { servers, source, timeoutMs, clusterId, tls } = await resolveEndpoints(context, settings, file);
+  const { environment } = context;
+  /** `given` has the flags and variables that can set the value, the strongest first. */
+  const row = (
+    setting: string,
+    value: string | boolean | undefined,
+    given: Record<string, unknown> = {},
+  ) => ({
+    setting,
+    value: value?.toString() ?? null,
+    source:
+      Object.keys(given).find((name) => given[name]) ??
+      file.used.find((each) => each.setting === setting)?.source ??
+      "the default",
+  });
+  const { KVRAFT_USER, KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE } = environment;
+  const { KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE, KVRAFT_INSECURE_SKIP_VERIFY } = environment;
+  const password = KVRAFT_PASSWORD || KVRAFT_PASSWORD_FILE ? "(hidden)" : undefined;
+  return [
+    { setting: "servers", value: servers.map(formatAddress).join(","), source },
+    row("timeout", formatDuration(timeoutMs), { "--timeout": settings.timeoutMs }),
+    row("clusterId", clusterId),
+    row("user", settings.user ?? (KVRAFT_USER || undefined), { "--user": settings.user, KVRAFT_USER }),
+    row("password", password, { KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE }),
+    row("tls.ca", tls && (tls.ca ?? "(the public CAs)"), { "--cacert": settings.tls?.ca, KVRAFT_CACERT }),
+    row("tls.cert", tls?.cert, { "--cert": settings.tls?.cert, KVRAFT_CERT }),
+    row("tls.key", tls?.key, { "--key": settings.tls?.key, KVRAFT_KEY_FILE }),
+    row("tls.insecureSkipVerify", tls?.insecureSkipVerify, {
+      "--insecure-skip-verify": settings.tls?.insecureSkipVerify,
+      KVRAFT_INSECURE_SKIP_VERIFY,
+    }),
+  ];
+}
