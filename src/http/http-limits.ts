@@ -4,6 +4,8 @@ export const headBytesMax = 256 * 1024;
 export const headersMax = 100;
 /** The maximum size of a JSON body, in bytes. The event loop parses a body in one step, and Raft waits meanwhile. */
 export const jsonBytesMax = 256 * 1024;
+/** The maximum size of a body that needs no login, in bytes. The longest name and password fit, with escapes. */
+export const publicBodyBytesMax = 16 * 1024;
 /** A connection stops reading when this many bytes of input are unused. A stream waits when this many bytes are unsent. */
 export const bufferedBytesMax = 64 * 1024;
 
@@ -44,6 +46,8 @@ export const connectionShares = {
   "checks of passwords": 1 / 8,
   backups: 0,
 };
+/** The share of `limits.clientBytes` for bodies that wait for the cluster. Each is copied a few times on its way. */
+export const bodyShareMax = 1 / 4;
 /** Milliseconds between two progress events of a stream. They keep proxies from closing a quiet stream. */
 export const keepAliveEveryMs = 15_000;
 

@@ -4,7 +4,7 @@ import { findRoute } from "./api/routes.ts";
 import { consoleFile } from "./console/console-files.ts";
 import { HttpError, httpErrorOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
-import { jsonBytesMax } from "./http-limits.ts";
+import { jsonBytesMax, publicBodyBytesMax } from "./http-limits.ts";
 import { LocalClients } from "./local-clients.ts";
 import { RequestAdmission } from "./request-admission.ts";
 import type { Exchange } from "./wire/exchange.ts";
@@ -68,10 +68,9 @@ export class HttpServer {
       head.path.length + head.query.length,
     );
     this.#checkKey(given);
-    const body = await exchange.readBody(
-      route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax,
-    );
-    const release = admission.reserve(route.counts ?? "requests");
+    const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
+    const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
+    const release = admission.reserve(route.counts ?? "requests", body.length);
     let client: KVClient | undefined;
     try {
       return await route.answer({

@@ -4,7 +4,7 @@ import { parseAuthorization, unauthenticated } from "./authorization.ts";
 import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
 import { busy, HttpError } from "./http-error.ts";
 import type { HttpHost, LoggedIn } from "./http-host.ts";
-import { callMsMax, connectionShares } from "./http-limits.ts";
+import { bodyShareMax, callMsMax, connectionShares } from "./http-limits.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 
@@ -16,6 +16,8 @@ export class RequestAdmission {
   readonly #host: HttpHost;
   readonly #isOpenForWrites: boolean;
   readonly #underWay = new Map<Counted, number>();
+  /** The bodies of the requests under way. They stay in memory until the cluster answers, even if their clients leave. */
+  #bodyBytes = 0;
 
   constructor(host: HttpHost) {
     this.#host = host;
@@ -76,14 +78,20 @@ export class RequestAdmission {
   }
 
   /** Counts one piece of work until the returned function is called. Throws an HttpError at the limit. */
-  reserve(kind: Counted): () => void {
+  reserve(kind: Counted, bodyBytes = 0): () => void {
     const count = this.#underWay.get(kind) ?? 0;
     if (
       kind !== "nothing" &&
       count >= Math.max(1, Math.floor(this.#host.gateway.connectionsMax * connectionShares[kind]))
     )
       throw busy(`the limit of ${kind} at the same time is ${count}`);
+    if (bodyBytes > 0 && this.#bodyBytes > this.#host.limits.clientBytes * bodyShareMax)
+      throw busy(`requests with ${this.#bodyBytes} bytes wait for the cluster`);
+    this.#bodyBytes += bodyBytes;
     this.#underWay.set(kind, count + 1);
-    return () => this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
+    return () => {
+      this.#bodyBytes -= bodyBytes;
+      this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
+    };
   }
 }

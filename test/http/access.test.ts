@@ -83,6 +83,12 @@ describe("with users", () => {
     expect(refused.header("WWW-Authenticate")).toStartWith("Basic");
   });
 
+  test("no route keeps an administrator waiting", async () => {
+    const finite = routes.filter(({ name }) => name !== "watch" && name !== "snapshot");
+    for (const line of [...finite.map(lineOf), "POST /v1/leases?ttl=1s"])
+      expect(`${line} ${await world.statusOf(line, as("root"))}`).toMatch(/ (20.|40[049])$/);
+  });
+
   test("a user reaches only the permitted keys, also right after an administrator", async () => {
     const ann = await addUser("ann", "readwrite");
     expect((await world.ask("GET /v1/auth", ann)).json).toEqual({

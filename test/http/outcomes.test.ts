@@ -72,3 +72,24 @@ test("a server that stops answers the requests under way, and ends its streams i
   expect((await put.end()).status).toBe(504);
   expect((await stream.end()).received).toMatch(/event: failure\n.*stopping.*\n\n\r\n0\r\n\r\n$/);
 });
+
+test("the bodies of clients that have left count until the cluster answers", async () => {
+  const world = await HttpWorld.start(1, {}, { valueBytes: 100_000, clientBytes: 300_000 });
+  world.follower.isDiskHung = true;
+  const left = world.send("PUT /v1/kv/a", { body: "x".repeat(80_000) });
+  await world.run(100);
+  left.socket!.terminate();
+  expect((await world.ask("PUT /v1/kv/b", { body: "x" })).json.error.message).toContain("80000 bytes wait");
+  world.follower.isDiskHung = false;
+  await world.run(100);
+  expect(await world.statusOf("PUT /v1/kv/b", { body: "x" })).toBe(201);
+});
+
+test("beyond the quota, a put gets 507 and a delete passes", async () => {
+  const world = await HttpWorld.start(1);
+  await world.ask("PUT /v1/kv/a");
+  const { server, config } = world.follower;
+  server!.reload({ ...config, limits: { ...config.limits, quotaBytes: 1 } });
+  await world.skip(3);
+  expect([await world.statusOf("PUT /v1/kv/b"), await world.statusOf("DELETE /v1/kv/a")]).toEqual([507, 200]);
+});

@@ -110,7 +110,7 @@ export class Exchange {
       (isChunked ? "Transfer-Encoding: chunked\r\n" : "") +
       (this.isLast ? "Connection: close\r\n" : "");
     stream.hold(0);
-    stream.write(toUtf8(responseHead(response, framing)));
+    stream.write(toUtf8(responseHead(response, framing, this.#clock.wallMs())));
     if (this.#head?.method === "HEAD") return stream.sent(0);
     if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
     else stream.write(body);

@@ -52,8 +52,8 @@ const safeDefaults = Object.entries({
 });
 
 /** Returns the status line and the headers. `framing` has complete lines that say where the body ends. */
-export function responseHead({ status, headers }: HttpResponse, framing: string): string {
-  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\n`;
+export function responseHead({ status, headers }: HttpResponse, framing: string, nowMs: number): string {
+  let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\nDate: ${new Date(nowMs).toUTCString()}\r\n`;
   for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;
   for (const [name, value] of safeDefaults) if (!(name in headers)) head += `${name}: ${value}\r\n`;
   return `${head}${framing}\r\n`;
