@@ -29,7 +29,7 @@ function watchStops() {
 function sampleStacks() {
   const { startSamplingProfiler, samplingProfilerStackTraces } = require("bun:jsc");
   const nameOf = ({ name, sourceURL = "" }) =>
-    `${name || "(anonymous)"} ${sourceURL.split("/src/").at(-1)}`.trim();
+    `${name || "(anonymous)"} ${sourceURL.replace(/^\/\$bunfs.*/, "")}`.trim();
   startSamplingProfiler();
   process.on("SIGUSR2", () =>
     answer(samplingProfilerStackTraces().traces.map(({ frames }) => frames.map(nameOf))),

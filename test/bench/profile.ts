@@ -59,7 +59,8 @@ function countedSince(before: NodeStatus, now: NodeStatus): NodeStatus {
   return { ...now, counters: Object.fromEntries(counters) };
 }
 
-function printTop(stacks: readonly string[][]): void {
+function printTop(all: readonly string[][]): void {
+  const stacks = all.filter((stack) => !stack.some((name) => name.endsWith("probe.js")));
   const percent = (some: readonly unknown[]) => ((100 * some.length) / stacks.length).toFixed(1);
   const rows = largestGroups(stacks, ([name]) => name ?? "(unknown)")
     .slice(0, top)

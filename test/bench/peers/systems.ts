@@ -3,6 +3,7 @@ import { join, resolve } from "node:path";
 import { Cluster } from "../../e2e/cluster.ts";
 import { freePorts } from "../../e2e/ports.ts";
 import { temporaryFolder, track } from "../../e2e/processes.ts";
+import { checked } from "../benchmark.ts";
 import { fillKeys, loadLeader, type Measured, pidsOf } from "../cluster-load.ts";
 import { Probes } from "../probes.ts";
 import { totalCpuMs } from "../processes.ts";
@@ -29,27 +30,48 @@ export interface System {
   load(run: Run): Promise<Figures>;
 }
 
+/** What the load generator needs to know of a system. */
+interface Target extends Pick<System, "name" | "pids"> {
+  readonly addresses: readonly string[];
+  readonly keyCount: number;
+  log(): string;
+}
+
+const built = resolve(process.env["PEERS"] ?? "../kvraft-peers");
+const find = (program: string) => Bun.which(program, { PATH: `${built}:${process.env["PATH"]}` });
+const generator = find("peer-load");
+
 export async function startKvraft(keyCount: number): Promise<System> {
   const probes = new Probes("stops");
   const idle = track(Bun.spawn([...probes.wrapper, process.execPath, "-e", "setInterval(() => {}, 1e9)"]));
   const cluster = await Cluster.start({ wrapper: probes.wrapper });
-  await fillKeys(cluster, { keyCount });
   const pids = pidsOf(cluster);
-  const load = async ({ kind, seconds, ...counts }: Run) => {
+  const target: Target = {
+    name: "kvraft",
+    pids,
+    addresses: cluster.endpoints.split(","),
+    keyCount,
+    log: () => cluster.logOf(0),
+  };
+  const keys = { prefix: "key/", keyCount };
+  // Only the client library can share a connection.
+  const usesLibrary = generator === null || "LIBRARY" in process.env || "CONNECTIONS" in process.env;
+  await (generator === null ? fillKeys(cluster, keys) : fill(target));
+  const load = async (run: Run) => {
     await probes.take([idle.pid, ...pids]);
-    const result = await loadLeader(cluster, seconds, { ...counts, keyCount, mix: { [kind]: 1 } });
+    const result = await (usesLibrary
+      ? loadLeader(cluster, run.seconds, { ...run, ...keys, mix: { [run.kind]: 1 } })
+      : generate(target, run));
     const [idleStopMs, ...stops] = await probes.take([idle.pid, ...pids]);
     return { ...result, stopMs: Math.max(...stops), idleStopMs: idleStopMs! };
   };
-  return { name: "kvraft", title: "kvraft", pids, load };
+  return { name: "kvraft", title: usesLibrary ? "kvraft, through its client library" : "kvraft", pids, load };
 }
 
 /** Prints a line and returns undefined when a program is missing. */
 export async function startPeer(name: PeerName, keyCount: number): Promise<System | undefined> {
   const peer = peers[name];
-  const built = resolve(process.env["PEERS"] ?? "../kvraft-peers");
-  const find = (program: string) => Bun.which(program, { PATH: `${built}:${process.env["PATH"]}` });
-  const [program, generator] = [find(peer.program), find("peer-load")];
+  const program = find(peer.program);
   if (program === null || generator === null) {
     console.log(
       `Skipped ${name}: ${program === null ? peer.program : "peer-load"} is not in ${built} or on the PATH`,
@@ -67,26 +89,30 @@ export async function startPeer(name: PeerName, keyCount: number): Promise<Syste
     return track(Bun.spawn(command, { cwd: folder, stdout: log, stderr: log })).pid;
   });
   closeSync(log);
-  const load = async (run: Omit<Run, "kind"> & { kind: string }) => {
-    const flags = Object.entries({ ...run, system: name, keys: keyCount }).map(
-      (flag) => `-${flag.join("=")}`,
-    );
-    const figures = await runGenerator([generator, ...flags, ...addresses.clients], pids, run.seconds);
-    if (figures !== undefined) return figures;
-    throw new Error(
-      `The load on ${name} has failed:\n${readFileSync(join(root, "log"), "utf8").slice(-3000)}`,
-    );
+  const target = {
+    name,
+    pids,
+    addresses: addresses.clients,
+    keyCount,
+    log: () => readFileSync(join(root, "log"), "utf8"),
   };
-  await load({ kind: "fill", clients: 256, connections: 4, seconds: keyCount / 500 });
-  return { name, title: peer.title.replace("VERSION", () => versionOf(program)), pids, load };
+  await fill(target);
+  const title = peer.title.replace("VERSION", () => versionOf(program));
+  return { name, title, pids, load: (run) => generate(target, run) };
 }
 
-async function runGenerator(
-  command: string[],
-  pids: readonly number[],
-  seconds: number,
-): Promise<Figures | undefined> {
-  const child = track(Bun.spawn(command, { timeout: Math.ceil(seconds + 120) * 1000 }));
+async function fill(target: Target): Promise<void> {
+  const run = { kind: "fill", clients: 256, connections: 4, seconds: target.keyCount / 500 };
+  checked(`filling ${target.name}`, await generate(target, run));
+}
+
+/** Runs the program in the folder load. */
+async function generate(target: Target, run: Omit<Run, "kind"> & { kind: string }): Promise<Figures> {
+  const { name, pids, addresses, keyCount } = target;
+  const flags = Object.entries({ ...run, system: name, keys: keyCount }).map((flag) => `-${flag.join("=")}`);
+  const child = track(
+    Bun.spawn([generator!, ...flags, ...addresses], { timeout: Math.ceil(run.seconds + 120) * 1000 }),
+  );
   let output = "";
   // The generator prints one line when it has connected, and one at its end.
   const cpuMs: number[] = [];
@@ -94,7 +120,8 @@ async function runGenerator(
     cpuMs.push(totalCpuMs(pids));
     output += Buffer.from(chunk).toString();
   }
-  if ((await child.exited) !== 0) return undefined;
+  if ((await child.exited) !== 0)
+    throw new Error(`The load on ${name} has failed:\n${target.log().slice(-3000)}`);
   const figures: Figures = JSON.parse(output.split("\n")[1]!);
   return { ...figures, serverCpuUs: ((cpuMs.at(-1)! - cpuMs[0]!) * 1000) / figures.operations };
 }

@@ -34,6 +34,7 @@ type system struct {
 }
 
 var systems = map[string]system{
+	"kvraft":      {connectKvraft, false},
 	"etcd":        {connectEtcd, true},
 	"nats":        {connectNats, true},
 	"rqlite":      {connectRqlite, false},
