@@ -15,7 +15,7 @@
  * page. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, copyRange } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { codeOf } from "./error-code.ts";
 import { type FoundBlock, type MemoryFor, pageBytes } from "./tables.ts";
@@ -35,6 +35,8 @@ const wholePayloadMax = pageBytes - 35;
 const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
 /** The payload bytes in an SQLite overflow page. Its first 4 bytes hold the number of the next overflow page. */
 const furtherBytes = pageBytes - 4;
+/** One system call reads at most so many overflow pages. They fit into the processor's cache. */
+const overflowPagesMax = 32;
 
 export class SqliteBlocks {
   readonly #descriptor: number;
@@ -146,10 +148,20 @@ export class SqliteBlocks {
     const block = new Uint8Array(length);
     block.set(page.subarray(at, end));
     let next = readU32(page, end);
-    for (let filled = end - at; filled < length; filled += furtherBytes) {
-      const further = this.#read(next);
-      next = readU32(further, 0);
-      block.set(further.subarray(4, 4 + Math.min(furtherBytes, length - filled)), filled);
+    for (let filled = end - at; filled < length; ) {
+      // The overflow pages of a block nearly always follow each other in the file, so read several at once.
+      const first = next;
+      const count = Math.min(
+        Math.ceil((length - filled) / furtherBytes),
+        overflowPagesMax,
+        this.#pages - first + 1,
+      );
+      const pages = this.#read(first, Math.max(1, count), lendOverflowMemory);
+      for (let used = 0; used < count && next === first + used; used++, filled += furtherBytes) {
+        const from = used * pageBytes + 4;
+        next = readU32(pages, from - 4);
+        copyRange(pages, from, from + Math.min(furtherBytes, length - filled), block, filled);
+      }
     }
     return block;
   }
@@ -288,6 +300,14 @@ function ifReadable<Result>(read: () => Result): Result | undefined {
 
 function newMemory(bytes: number): Bytes {
   return new Uint8Array(bytes);
+}
+
+let overflowMemory: Bytes | undefined;
+
+/** Returns memory that is valid until the next call. */
+function lendOverflowMemory(bytes: number): Bytes {
+  overflowMemory ??= new Uint8Array(overflowPagesMax * pageBytes);
+  return overflowMemory.subarray(0, bytes);
 }
 
 function missing(number: number): DecodeError {

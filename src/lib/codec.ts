@@ -182,7 +182,8 @@ export class ByteWriter {
   #grow(count: number): void {
     const wanted = this.#length + count;
     if (wanted <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(wanted, this.#bytes.length * 2));
+    // A few bytes often follow a large value. Leave room for them, or they would cause a copy of the value.
+    const grown = new Uint8Array(Math.max(wanted + (count >>> 10), this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
   }

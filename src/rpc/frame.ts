@@ -134,7 +134,7 @@ export class FrameParser {
         this.#offset += total;
         return this.#accept(this.#chunk, start, total);
       }
-      this.#keep(available, Math.min(total, available * growth));
+      this.#keep(available, capacityFor(available, total));
     } else if (available > 0) this.#keep(available, frameHeaderBytes);
     this.#release();
     return undefined;
@@ -203,7 +203,7 @@ export class FrameParser {
     const count = Math.min(total - this.#partialLength, this.#chunk.length - this.#offset);
     const wanted = this.#partialLength + count;
     if (wanted > this.#partial.length) {
-      const grown = new Uint8Array(Math.min(total, wanted * growth));
+      const grown = new Uint8Array(capacityFor(wanted, total));
       grown.set(this.#partial.subarray(0, this.#partialLength));
       this.#partial = grown;
     }
@@ -249,6 +249,16 @@ const noBytes: Bytes = new Uint8Array(0);
  * the full length at once would let a peer waste memory by announcing a large frame and never sending it.
  */
 const growth = 4;
+
+/**
+ * Returns the size of the buffer for `arrived` bytes of a frame: the whole length, a quarter, a sixteenth, and so on. So
+ * all growth together copies at most a third of the frame.
+ */
+function capacityFor(arrived: number, total: number): number {
+  let capacity = total;
+  while (capacity > Math.max(frameHeaderBytes, arrived * growth)) capacity = Math.ceil(capacity / growth);
+  return capacity;
+}
 
 /**
  * Returns the seed for a frame's CRC. It is derived from the length, so that the CRC also detects a damaged length field.
