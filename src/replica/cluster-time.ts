@@ -41,7 +41,7 @@ export interface ClusterTimeOptions {
   readonly propose: (command: Bytes) => StartResult;
   /**
    * The election timeout in ms. The cluster's lease clock pauses when the leader has had no replies from a quorum for
-   * this long, or has committed none of its pending entries for this long.
+   * this long, or has applied none of its pending entries for this long.
    */
   readonly electionMs: number;
 }
@@ -65,7 +65,7 @@ interface Voter {
  *
  * **Lease time** counts the milliseconds of the leader's monotonic clock. Commands and heartbeats carry it. A new
  * leader has applied the whole log before it serves, and continues from the highest lease time that it knows. Lease
- * time stops while there is no leader, and while the leader cannot commit, because no client can renew a lease then.
+ * time stops while no leader can commit and apply entries, because no client can renew a lease then.
  *
  * **Wall time** is lease time plus an offset in the replicated state. Only clock commands change the offset. They set
  * it to the median of the voters' clocks. Example: the wall clocks of three voters are ahead of lease time by 5 s, 6 s
@@ -83,11 +83,11 @@ export class ClusterTime {
   /** The monotonic time, in ms, before which the lease clock will not pause. A cached result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
-   * Used to pause the lease clock when commits stall. `#progressAtMs` is the last time (monotonic, in ms) at which the
-   * commit index had advanced or nothing was left to commit. `#commit` is the commit index at the last `check`.
+   * Used to pause the lease clock when entries stall. `#progressAtMs` is the last time (monotonic, in ms) at which the
+   * applied index had advanced or nothing was left to apply. `#applied` is the applied index at the last `check`.
    */
   #progressAtMs = 0;
-  #commit = 0;
+  #applied = 0;
   /**
    * The highest lease clock reading seen in a heartbeat, sent or received. If this node becomes the leader, it resumes the
    * clock no earlier than this. `#toldTerm` and `#toldAtMs` are that heartbeat's term and local monotonic time.
@@ -210,16 +210,16 @@ export class ClusterTime {
   }
 
   /**
-   * Called several times a second; acts only on the leader. Tracks whether commits make progress. Proposes a `clock`
+   * Called several times a second; acts only on the leader. Tracks whether entries get applied. Proposes a `clock`
    * command when the log has been idle for long, or when the cluster's wall time has drifted.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
     if (this.#servedTerm === 0) return;
-    const { commit, last } = this.#options.raft.getState();
-    if (commit > this.#commit || commit === last.index) this.#progressAtMs = nowMs;
-    this.#commit = commit;
+    const { applied, last } = this.#options.raft.getState();
+    if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
+    this.#applied = applied;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
     if (nowMs - this.#checkedAtMs < wallCheckEveryMs) return;
@@ -268,7 +268,7 @@ export class ClusterTime {
     this.#atMs = nowMs;
     this.#runsUntilMs = nowMs;
     this.#progressAtMs = nowMs;
-    this.#commit = raft.getState().commit;
+    this.#applied = raft.getState().applied;
     this.#isOffsetDue = true;
     this.#offsetMs = machine.wallOffsetMs;
   }
@@ -283,7 +283,7 @@ export class ClusterTime {
 
   /**
    * Returns the monotonic time, in ms, at which the lease clock will pause unless the leader gets more replies and
-   * commits.
+   * applies more entries.
    */
   #stopsAtMs(nowMs: number): number {
     return Math.min(this.quorumAtMs(nowMs), this.#progressAtMs) + this.#options.electionMs;

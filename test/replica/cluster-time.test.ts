@@ -30,8 +30,13 @@ class Scene {
     leader: own as NodeId | undefined,
     configuration: { incoming: [own, b, c], outgoing: [], learners: [] } as Configuration,
     commit: 7,
+    unapplied: 0,
     last: 7,
-    getState: () => ({ commit: this.raft.commit, last: { index: this.raft.last, term: 3 } }),
+    getState: () => ({
+      commit: this.raft.commit,
+      applied: this.raft.commit - this.raft.unapplied,
+      last: { index: this.raft.last, term: 3 },
+    }),
   };
   isReady = true;
   isBusy = false;
@@ -185,6 +190,22 @@ test("lease time stops while no proposed entry is committed", () => {
   expect(scene.time.leaseMs).toBeWithin(before + electionMs - 50, before + electionMs + 51);
   scene.raft.commit++;
   scene.run(1_000);
+  expect(scene.time.leaseMs).toBeGreaterThan(before + electionMs + 800);
+});
+
+test("lease time stops while the only voter commits entries, and its hanging store applies none", () => {
+  const scene = new Scene();
+  scene.raft.configuration = { incoming: [own], outgoing: [], learners: [] };
+  scene.run(1_000, []);
+  const before = scene.time.leaseMs;
+  for (let count = 0; count < 50; count++) {
+    scene.raft.commit = ++scene.raft.last;
+    scene.raft.unapplied++;
+    scene.run(100, []);
+  }
+  expect(scene.time.leaseMs).toBeWithin(before + electionMs - 50, before + electionMs + 51);
+  scene.raft.unapplied = 0;
+  scene.run(1_000, []);
   expect(scene.time.leaseMs).toBeGreaterThan(before + electionMs + 800);
 });
 
