@@ -72,6 +72,11 @@ export class WriteQueue {
   /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
+  /**
+   * The present limit of `#inFlight`. A final refusal makes the queue resend all later writes, which are often refused too,
+   * for example beyond a quota. So such a refusal sets the limit to 1, and each answer raises it by 1.
+   */
+  #window = inFlightMax;
   #pause: Timer | undefined;
   readonly #deadline: DeadlineTimer;
   #lastFailure = noneAsked;
@@ -135,7 +140,7 @@ export class WriteQueue {
    */
   #pump(): void {
     if (this.#pause !== undefined || this.#isClosed) return;
-    while (this.#unsent !== undefined && this.#inFlight < inFlightMax) {
+    while (this.#unsent !== undefined && this.#inFlight < this.#window) {
       const write = this.#unsent;
       if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
       const { first } = this.#queue;
@@ -211,6 +216,7 @@ export class WriteQueue {
     }
     if (!write.isListed || write.session !== session) return this.#pump();
     if (reply.kind === "answer") {
+      if (this.#window < inFlightMax) this.#window++;
       this.#options.search.found(end);
       if (!write.isAbandoned) answer(write, reply);
       this.#remove(write);
@@ -275,6 +281,7 @@ export class WriteQueue {
 
   /** Rejects and removes a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
   #refused(write: Write, failure: Failure): void {
+    this.#window = 1;
     const session = write.session!;
     this.#remove(write);
     if (!mayBeApplied(write)) {

@@ -9,15 +9,13 @@ import type { Driver } from "./driver.ts";
 export interface QuotaOptions {
   readonly clock: Clock;
   /** The quota may change while the server runs. */
-  readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes">;
+  readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: LevelDB;
   readonly persister: Pick<Persister, "bytes">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
-/** From this part of the quota on, the node keeps its log short, so that old log entries rarely cause a refusal. */
-const tightPart = 0.75;
 /** Milliseconds between two attempts to free space. Each one may write a small run. */
 const freeEveryMs = 1_000;
 /** A flush or a merge can pass the quota for a moment. That must not cost the history, so this many ms have to pass. */
@@ -61,11 +59,12 @@ export class Quota {
   check(): void {
     const { bytesMax, isExceeded: wasExceeded } = this;
     if (bytesMax === 0 && !this.isTight) return;
-    const { clock, store, log } = this.#options;
+    const { clock, store, log, limits } = this.#options;
     const { usedBytes } = this;
     // The memtables will need room on the disk before the log can drop their entries.
     const { memtableBytes, sealedBytes } = store.state;
-    this.isTight = bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > tightPart * bytesMax;
+    this.isTight =
+      bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
     this.isExceeded = bytesMax > 0 && usedBytes > bytesMax;
     if (!wasExceeded) this.#exceededAtMs = clock.monotonicMs();
     this.staysExceeded = this.isExceeded && clock.monotonicMs() - this.#exceededAtMs >= staysExceededMs;
@@ -97,4 +96,12 @@ export class Quota {
       store.beginCompactRange();
     }
   }
+}
+
+/**
+ * With less room than this, the node keeps its log short, so that old log entries rarely cause a refusal. The reserve does
+ * not grow with a large quota, because a short log can cost a lagging follower a snapshot of the whole store.
+ */
+function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
+  return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));
 }

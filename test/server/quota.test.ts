@@ -111,3 +111,26 @@ test("a quota that the log alone could fill is no valid setting", () => {
     /limits.quotaBytes: found 1MiB; wanted at least 32MiB/,
   );
 });
+
+test("many waiting puts beyond the quota are not all sent again after each refusal", async () => {
+  const { world, client } = await fullCluster(1);
+  const puts = Array.from({ length: 200 }, () => client.put("new", "v"));
+  const results = await world.wait(Promise.allSettled([...puts, client.delete("k0")]));
+  expect(results.pop()!.status).toBe("fulfilled");
+  for (const result of results) expect(result).toMatchObject({ reason: refusal });
+  expect(metric(world.leader!, 'requests_refused_total{status="ErrQuota"}')).toBeLessThan(3 * puts.length);
+});
+
+test("a node keeps its log for absent members while its quota has room for many memtables and segments", async () => {
+  const world = new World(1, 1, { memtableBytes: 4096, segmentBytes: 4096 });
+  const machine = world.machines[0]!;
+  machine.start();
+  const client = world.client();
+  for (let at = 0; at < 60; at++) await world.wait(client.put(`k${at}`, "v".repeat(3000)));
+  await world.run(1000);
+  const entries = metric(machine, "log_entries");
+  const quotaBytes = Math.ceil(metric(machine, "data_bytes")! / 0.8);
+  machine.server!.reload({ history: defaultHistory, limits: { ...machine.config.limits, quotaBytes } });
+  await world.run(3000);
+  expect(metric(machine, "log_entries")).toBe(entries);
+});
