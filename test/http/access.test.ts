@@ -89,7 +89,7 @@ describe("with users", () => {
       expect(`${line} ${await world.statusOf(line, as("root"))}`).toMatch(/ (20.|40[049])$/);
   });
 
-  test("a user reaches only the permitted keys, also right after an administrator", async () => {
+  test("lesson, one policy for all ports: a user reaches only the permitted keys, also right after an administrator", async () => {
     const ann = await addUser("ann", "readwrite");
     expect((await world.ask("GET /v1/auth", ann)).json).toEqual({
       usersOn: true,

@@ -31,7 +31,7 @@ export class RawClient {
 
   constructor(world: World, machine: Machine, level = supportedLevel) {
     const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client", level });
-    this.#end = new ClientEnd(world, world.addresses[machine.place]!, hello);
+    this.#end = new ClientEnd(world, machine.address, hello);
   }
 
   get serverTimeMs(): number {
