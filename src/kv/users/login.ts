@@ -8,5 +8,5 @@ export interface Login {
   readonly expiresMs?: number | undefined;
 }
 
-/** The login under which the servers themselves act. No user has this number. */
-export const clusterLogin: Login = { principal: 0xffff_ffff, userGeneration: 0 };
+/** The login under which the servers themselves act. No user has this number. A larger one would be slow to compare. */
+export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

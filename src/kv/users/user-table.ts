@@ -70,10 +70,11 @@ export class UserTable {
 
   /** Returns what a login may do now. The caller checks whether the login has expired. */
   rightsOf(login: Login | undefined): Rights {
-    if (login?.principal === clusterLogin.principal) return serverRights;
+    if (login === undefined) return this.meta.isEnabled ? noRights : adminRights;
+    if (login.principal === clusterLogin.principal) return serverRights;
     if (!this.meta.isEnabled) return adminRights;
-    const account = login && this.#accounts.get(login.principal);
-    if (account === undefined || account.user.generation !== login?.userGeneration) return noRights;
+    const account = this.#accounts.get(login.principal);
+    if (account === undefined || account.user.generation !== login.userGeneration) return noRights;
     account.rights ??= this.#grantedTo(account.user);
     return account.rights;
   }
