@@ -67,7 +67,7 @@ export async function restore(
   const { dataDir, me, servers } = config;
   checkLevel("the backup", checked.level, options.level ?? supportedLevel);
   const revision = restoredRevision(checked);
-  env.disk.createFolder(dataDir);
+  env.disk.createFolder(dataDir, "private");
   const lock = takeLock(env, dataDir);
   try {
     checkUnused(env, dataDir);

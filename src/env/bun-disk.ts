@@ -15,8 +15,9 @@ const openFlags = {
 
 /** The disk of this machine, through node:fs. */
 export class BunDisk implements Disk {
-  createFolder(path: string): void {
-    const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true }));
+  createFolder(path: string, access?: "private"): void {
+    const mode = access === "private" ? 0o700 : 0o777;
+    const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
     // Sync the parent even if `path` already existed: its creator may have crashed before syncing. The exception is an
     // existing folder in an unreadable parent, which cannot be synced and was presumably set up by another user.
     const parent = dirname(resolve(path));

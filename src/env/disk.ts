@@ -9,9 +9,9 @@ import type { Bytes } from "../lib/bytes.ts";
 export interface Disk {
   /**
    * Creates the folder and its missing parents. An existing folder is not an error. All these folders are durable when
-   * this returns.
+   * this returns. With "private", only its owner may enter a new folder; an existing one keeps its permissions.
    */
-  createFolder(path: string): void;
+  createFolder(path: string, access?: "private"): void;
   /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
   list(path: string): string[];
   exists(path: string): boolean;

@@ -532,7 +532,7 @@ function isForPeers(number: number): boolean {
 }
 
 function lockFolder(env: Env, folder: string): DiskLock {
-  env.disk.createFolder(folder);
+  env.disk.createFolder(folder, "private");
   const lock = env.disk.lock(`${folder}/LOCK`);
   if (lock !== undefined) return lock;
   throw new KvraftError(

@@ -1,4 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
+import { statSync } from "node:fs";
 import { TestCa } from "../tls/certificates.ts";
 import { Stage } from "../tls/stage.ts";
 
@@ -24,3 +25,7 @@ test("GO-2026-4828: a real certificate logs in only the user with exactly its na
   for (const client of [ann, await as("Root"), await as("x,CN=root"), await as("root.example")])
     expect(await codeOf(client.get("a"))).toBe("ErrUnauthenticated");
 }, 60_000);
+
+test("other accounts of the machine cannot read the signing keys in a new data folder", () => {
+  expect(statSync(stage.start({}).config.dataDir).mode & 0o777).toBe(0o700);
+});
