@@ -20,6 +20,8 @@ export interface QuotaOptions {
 const freeEveryMs = 1_000;
 /** A flush or a merge can pass the quota for a moment. That must not cost the history, so this many ms have to pass. */
 const staysExceededMs = 2_000;
+/** A node that stays beyond its quota merges all runs for at most this part of the time. */
+const mergeShare = 1 / 4;
 
 /**
  * Compares the size of log and store with `limits.quotaBytes`, and frees space when it gets short. The result is no part of
@@ -41,6 +43,8 @@ export class Quota {
   #mergedFloor = 0;
   /** The planned merge waits until the store has flushed this entry, because only a durable floor frees space. */
   #mergeIndex: number | undefined;
+  /** No merge begins before this monotonic time. Each second of a merge moves it, so that the disk also has rest. */
+  #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
     this.#options = options;
@@ -85,7 +89,9 @@ export class Quota {
     this.#freedAtMs = nowMs;
     // The log can drop a segment only after the store has flushed its entries.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
-    if (!this.staysExceeded || store.isCompacting) return;
+    if (store.isCompacting)
+      this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
+    if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
     // The store's own merges follow an estimate, which can miss a few large values. A merge of all runs misses nothing.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;

@@ -94,7 +94,7 @@ async function hangLeader(hanging: HangingCluster, what: "store" | "log" | "name
   // The leader notices a hanging store only when the memory of the store is full. On a busy machine, it may have lost
   // the leadership before.
   const isMissed = () =>
-    what === "log" || said().includes("This node does not lead until the store works again");
+    what === "log" || said().includes("this node does not lead until the store works again");
   await until("another leader", () => said().includes("leader→follower") && isMissed(), 20_000, said);
   await Bun.sleep(500);
   const slowestMs = writes.slowest();

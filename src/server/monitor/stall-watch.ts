@@ -75,7 +75,7 @@ export class StallWatch {
     const advice =
       part === "loop"
         ? "check whether the machine is overloaded, swaps or was suspended"
-        : `check the disk of "${dataDir}". This node does not lead until the ${part} works again`;
+        : `check the disk of "${dataDir}". If there are other voters, this node does not lead until the ${part} works again`;
     log("warn", `${this.problemOf(part)}: ${advice}`);
   }
 }
