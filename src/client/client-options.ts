@@ -33,7 +33,8 @@ export interface KVClientOptions extends LoginOptions {
   readonly pinned?: boolean;
   /**
    * If nothing listens on any of the ports, a call rejects at once, with the code `Unreachable`. This holds only until the
-   * client has reached a server, so that a running program outlasts a restart of all servers. Default: false.
+   * client has reached a server, so that a running program outlasts a restart of all servers. A port whose TLS does not fit
+   * the option `tls` counts as closed. Default: false.
    */
   readonly failFast?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */

@@ -21,7 +21,7 @@ import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-opt
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
-import type { ClientEnv, KVClientOptions, LoginOptions } from "./client-options.ts";
+import type { ClientEnv, KVClientOptions, LoginOptions, TlsOptions } from "./client-options.ts";
 import { statusOfAll } from "./cluster-status.ts";
 import { type Comparable, type Comparison, compare } from "./comparisons.ts";
 import { type BatchChange, valueBytes } from "./compound-writes.ts";
@@ -127,6 +127,7 @@ export type {
   Stale,
   StaleOptions,
   ThenResult,
+  TlsOptions,
   Token,
   Users,
   VersionsOptions,

@@ -7,8 +7,8 @@ const clusterKeysMax = 4;
 
 /** Reads `tls`, `peerTls` and `clusterKey`. Refuses each combination that looks safe and leaves a way in. */
 export function readSecurity(file: Mapping, servers: readonly ListedServer[] = []): SecurityConfig {
-  const tls = readTls(file.mapping("tls"));
-  const peerTls = readPeerTls(file.mapping("peerTls"));
+  const tls = readTls(file);
+  const peerTls = readPeerTls(file);
   const clusterKey = readClusterKey(file);
   if (peerTls !== undefined && servers.some(({ peerPort }) => peerPort === undefined))
     refuse(file.mapping("peerTls"), "cert", "a server without a peerPort", "a peerPort for each of servers");
@@ -31,8 +31,9 @@ export function readClientTls(file: Mapping): ClientTlsConfig | undefined {
   return { ca, cert, key, insecureSkipVerify: skip?.scalar === true };
 }
 
-function readTls(from: Mapping): TlsConfig | undefined {
-  if (!hasAny(from, ["cert", "key", "clientCa", "clientAuth", "crl"], { ca: "clientCa" })) return undefined;
+function readTls(file: Mapping): TlsConfig | undefined {
+  const from = sectionOf(file, "tls", ["cert", "key", "clientCa", "clientAuth", "crl"], { ca: "clientCa" });
+  if (from === undefined) return undefined;
   const [ca, crl] = [optionalPath(from, "clientCa"), optionalPath(from, "crl")];
   const words = ["none", "optional", "required"] as const;
   const clientAuth = readWord(from, "clientAuth", words, ca === undefined ? "none" : "required") ?? "none";
@@ -41,8 +42,9 @@ function readTls(from: Mapping): TlsConfig | undefined {
   return { cert: requiredPath(from, "cert"), key: requiredPath(from, "key"), ca, crl, clientAuth };
 }
 
-function readPeerTls(from: Mapping): TlsConfig | undefined {
-  if (!hasAny(from, ["cert", "key", "ca", "crl"], { clientCa: "ca" })) return undefined;
+function readPeerTls(file: Mapping): TlsConfig | undefined {
+  const from = sectionOf(file, "peerTls", ["cert", "key", "ca", "crl"], { clientCa: "ca" });
+  if (from === undefined) return undefined;
   return {
     cert: requiredPath(from, "cert"),
     key: requiredPath(from, "key"),
@@ -66,10 +68,16 @@ function readClusterKey(file: Mapping): string[] | undefined {
   return paths;
 }
 
-/** Refuses other keys than `keys`, and returns whether one of `keys` is set. */
-function hasAny(from: Mapping, keys: readonly string[], otherNames: Record<string, string>): boolean {
+/** Returns the mapping `name`, which may have `keys`. Undefined if neither the file nor a variable mentions it. */
+function sectionOf(
+  file: Mapping,
+  name: string,
+  keys: readonly string[],
+  otherNames: Record<string, string>,
+): Mapping | undefined {
+  const from = file.mapping(name);
   from.allowOnly(keys, otherNames);
-  return keys.filter((key) => from.has(key)).length > 0;
+  return keys.filter((key) => from.has(key)).length > 0 || file.has(name) ? from : undefined;
 }
 
 function optionalPath(from: Mapping, key: string): string | undefined {

@@ -150,7 +150,7 @@ export class ClientEnd {
       this.disconnect(foreignText(this.#name, this.#reply.clusterId, cluster));
   }
 
-  /** Whether the last dial found that nothing listens on the port, and no dial has ever succeeded. */
+  /** Whether the last dial found nothing on the port or failed for its credentials, and no dial has ever succeeded. */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
   }
@@ -375,7 +375,7 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
-    this.#isPortClosed = outcome.kind === "no-listener";
+    this.#isPortClosed = outcome.kind === "no-listener" || outcome.kind === "credentials";
     // An old, unresponsive connection may still be open. If this dial found the port closed or was refused by the server,
     // the old connection will never recover, so drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);

@@ -1,5 +1,5 @@
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag } from "./cert-folder.ts";
+import { CertFolder, daysFlag, dirFlag, loadAuthority } from "./cert-folder.ts";
 
 const daysDefault = 3650;
 
@@ -20,7 +20,7 @@ export const certCaCommand: Command = {
   async run(context, call) {
     const folder = new CertFolder(context, call, certCaCommand);
     const validity = folder.validity(daysDefault);
-    const { makeAuthority } = await import("./authority.ts");
+    const { makeAuthority } = await loadAuthority();
     return folder.writePair(folder.caName, await makeAuthority(`kvraft ${folder.caName}`, validity));
   },
 };

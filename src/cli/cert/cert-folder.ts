@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
 import { ParsedCertificate, pemBlocks } from "../../env/parsed-certificate.ts";
-import { pemBytesMax, TlsFiles } from "../../env/tls-files.ts";
+import { pemBytesMax } from "../../env/tls-files.ts";
 import { nodeCrypto } from "../../env/tls-modules.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
@@ -71,12 +71,16 @@ export class CertFolder {
       throw unusable(
         `there is no such file; run "kvraft cert ca${this.caName === "ca" ? "" : " --peer"}" first`,
       );
-    const { options } = new TlsFiles(paths).context;
+    const content = await this.#context.readFile(paths.key, pemBytesMax);
+    if (content === undefined) throw unusable(`its key ${JSON.stringify(paths.key)} is missing`);
+    const key = fromUtf8(content);
     const [own] = await readCertificates(this.#context, paths.cert);
     if (!own!.x509.ca) throw unusable("it is no CA");
     if (own!.notAfterMs < Date.now()) throw unusable("it has expired; make a new CA in another folder");
     try {
-      return await sign({ cert: own!.x509.toString(), key: options.key! });
+      if (!own!.x509.checkPrivateKey(nodeCrypto().createPrivateKey(key)))
+        throw unusable(`the key ${JSON.stringify(paths.key)} does not belong to it`);
+      return await sign({ cert: own!.x509.toString(), key });
     } catch (error) {
       throw error instanceof KvraftError ? error : unusable(messageOf(error));
     }
@@ -125,4 +129,10 @@ export async function readCertificates(context: Context, path: string): Promise<
   } catch (error) {
     throw unreadable(messageOf(error));
   }
+}
+
+/** Loads the code that signs. The X.509 library needs the polyfill first, and the bundler does not keep that order. */
+export async function loadAuthority(): Promise<typeof import("./authority.ts")> {
+  await import("reflect-metadata");
+  return import("./authority.ts");
 }

@@ -7,7 +7,7 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output.ts";
-import { CertFolder, dirFlag, peerFlag, readCertificates } from "./cert-folder.ts";
+import { CertFolder, dirFlag, peerFlag, readCertificates, loadAuthority } from "./cert-folder.ts";
 
 export const certRevokeCommand: Command = {
   name: "cert revoke",
@@ -24,7 +24,7 @@ export const certRevokeCommand: Command = {
     const folder = new CertFolder(context, call, certRevokeCommand);
     const name = `${folder.caName}.crl`;
     const path = `${folder.path}/${name}`;
-    const { revoke } = await import("./authority.ts");
+    const { revoke } = await loadAuthority();
     await folder.withCa(async (ca) => {
       const certificates = await Promise.all(
         call.positionals.map((file) => readIssued(context, file, ca.cert)),

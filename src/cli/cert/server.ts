@@ -2,7 +2,7 @@ import { isAnyHost, isHost } from "../../lib/address.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, peerFlag } from "./cert-folder.ts";
+import { CertFolder, daysFlag, dirFlag, peerFlag, loadAuthority } from "./cert-folder.ts";
 
 /** macOS refuses the certificate of a server that is valid for more than 825 days. */
 const daysDefault = 730;
@@ -34,7 +34,7 @@ export const certServerCommand: Command = {
     }
     const folder = new CertFolder(context, call, certServerCommand);
     const validity = folder.validity(daysDefault);
-    const { issue } = await import("./authority.ts");
+    const { issue } = await loadAuthority();
     const pair = await folder.withCa((ca) => issue(ca, hosts[0]!.slice(0, nameLengthMax), hosts, validity));
     return folder.writePair(
       hosts[0]!.replace("*", "wildcard") + (call.flags.has("peer") ? ".peer" : ""),
