@@ -12,7 +12,7 @@ TEST := $(BUN) test --timeout 120000
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
-.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-operations clean
+.PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-security bench-operations clean
 
 help: ## List these targets
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
@@ -100,7 +100,7 @@ $(SCHEMATHESIS): | $(STAMP)
 fuzz-http: dist/kvraft $(SCHEMATHESIS) ## Requests made from the OpenAPI document, by Schemathesis (needs Python): MINUTES=10, SEED=n
 	@$(BUN) test/http/fuzz-main.ts $(SCHEMATHESIS)
 
-chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file
+chaos: dist/kvraft ## The built binary through kill -9, partitions, silence, full and hanging disks, strangers: MINUTES=10, SEED=n, NODES=3, HISTORY=file, SECURE=1
 	@test/chaos/in-own-network $(BUN) test/chaos/main.ts
 
 programs: dist/kvraft ## Random programs on the client library, and a cluster that is killed, replaced and made anew: MINUTES=10, SEED=n
@@ -161,6 +161,9 @@ bench-scrapes: dist/kvraft ## The processor time of a scrape of /metrics
 
 bench-http: dist/kvraft ## 64 curl loops and 100 event streams beside 64 native clients: SECONDS=20 for each of three parts
 	@$(BUN) test/bench/http.ts $(SECONDS)
+
+bench-security: dist/kvraft ## What TLS, users and logins cost, and how soon a revocation holds: ROUNDS=5, OPERATIONS=40000
+	@$(BUN) test/bench/security.ts
 
 bench-locks: dist/kvraft ## A free lock, and a lock with 64 contenders: ROUNDS=5, LOCKS=500
 	@$(BUN) test/bench/locks.ts

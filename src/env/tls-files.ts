@@ -19,6 +19,11 @@ export type TlsSources = { readonly [Key in Part]?: string | Bytes | undefined }
 /** The maximum size of a PEM file in bytes: enough for a revocation list of 50,000 certificates. */
 export const pemBytesMax = 4 * 1024 * 1024;
 
+/** The cipher suites for TLS 1.2: only those with forward secrecy and authenticated encryption, as in TLS 1.3. */
+const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
+  .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
+  .join(":");
+
 /** Makes a `TlsContext` from PEM files, and a new one when their content has changed. */
 export class TlsFiles implements ReloadableTls {
   context: TlsContext;
@@ -98,6 +103,7 @@ export class TlsFiles implements ReloadableTls {
       ...(lists && { crl: lists }),
       requestCert: clientAuth !== "none",
       minVersion: "TLSv1.2",
+      ciphers,
       // A resumed session skips the check of the certificate, which may have expired meanwhile.
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
     };

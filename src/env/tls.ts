@@ -30,6 +30,7 @@ export interface TlsContext {
     readonly crl?: string[];
     readonly requestCert: boolean;
     readonly minVersion: "TLSv1.2";
+    readonly ciphers: string;
     readonly secureOptions: number;
   };
   /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */

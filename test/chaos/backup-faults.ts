@@ -52,7 +52,7 @@ export const backupFaults: readonly Fault[] = [saveBackup];
 export async function readRestored(nodes: Nodes, recorder: Recorder): Promise<number> {
   const { backup } = nodes;
   if (backup === undefined) return 0;
-  await using restored = new Cluster();
+  await using restored = new Cluster({ tls: nodes.cluster.tls });
   for (const { configPath } of restored.servers) {
     const { code, stdout, stderr } = await kvraft(["snapshot", "restore", backup.path, configPath]);
     if (code !== 0) throw new Error(`kvraft snapshot restore ended with ${code}: ${stdout}${stderr}`);

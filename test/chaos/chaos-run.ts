@@ -5,6 +5,8 @@ import { BunClock } from "../../src/env/bun-clock.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { messageOf } from "../../src/lib/error.ts";
 import { Cluster, type Overrides } from "../e2e/cluster.ts";
+import { enableUsers, makeClusterCertificate, worker } from "../e2e/cluster-security.ts";
+import { DirectReads } from "../e2e/direct-reads.ts";
 import { atEnd, keepFolder } from "../e2e/processes.ts";
 import { type Proxies, startProxied } from "../e2e/proxied-cluster.ts";
 import { FrameProxy, RoutedNet } from "../e2e/proxy.ts";
@@ -53,6 +55,8 @@ export interface ChaosOptions {
   /** On a slow machine, the run continues until this many operations are acknowledged, for at most twice its duration. */
   readonly acknowledgedMin?: number;
   readonly nodes: number;
+  /** Whether all connections use mutual TLS, and users are on. */
+  readonly isSecure?: boolean;
   readonly print: (line: string) => void;
 }
 
@@ -158,13 +162,18 @@ class ChaosRun {
     const prng = new Prng(options.seed);
     const world = drawWorld(prng.fork(), options.nodes);
     options.print(`${options.nodes} nodes with ${describeWorld(world)}`);
-    const cluster = new Cluster({ nodes: options.nodes, wrapper: limitedWrapper });
+    const tls = options.isSecure === true ? await makeClusterCertificate() : undefined;
+    const cluster = new Cluster({ nodes: options.nodes, tls, wrapper: limitedWrapper });
     for (const index of cluster.ports.keys()) cluster.configure(index, undefined, overridesOf(world, index));
     const proxies = await startProxied(cluster, prng.fork(), undefined, (index) =>
       prepareHangs(cluster, index),
     );
     const client = cluster.client({ timeoutMs: 20_000 });
     await putMany([client], ballast);
+    if (tls !== undefined) {
+      await enableUsers(client);
+      options.print("mutual TLS and users are on");
+    }
     await client.close();
     return new ChaosRun(options, prng, world, cluster, proxies);
   }
@@ -187,7 +196,7 @@ class ChaosRun {
     for (const place of cluster.ports.keys()) this.#connect(place);
     const portsNow = () => this.#nodes.members.map((place) => cluster.ports[place]!);
     this.#leases = new ChaosLeases(
-      (env) => cluster.client({ env }, portsNow()),
+      (env) => cluster.client({ env, ...this.#login }, portsNow()),
       new Prng(options.seed ^ leaseStream),
     );
     const connects = programTimeoutsMs.map((timeoutMs) => () => cluster.client({ timeoutMs }, portsNow()));
@@ -236,6 +245,11 @@ class ChaosRun {
     await this.#cluster[Symbol.asyncDispose]();
   }
 
+  /** The workload logs in with a password. All other clients are the administrator, by their certificate. */
+  get #login(): typeof worker | undefined {
+    return this.#cluster.tls && worker;
+  }
+
   /** Adds one more server with its proxies. Does not start it. */
   #grow(): number {
     const place = this.#cluster.add();
@@ -252,7 +266,7 @@ class ChaosRun {
     this.#links.addNode(place, this.#proxies);
     const port = this.#cluster.ports[place]!;
     for (const [index, routes] of this.#routes.entries()) {
-      const proxy = new FrameProxy(port, this.#prng.fork());
+      const proxy = new FrameProxy(port, this.#prng.fork(), undefined, this.#cluster.tls);
       atEnd(() => proxy.close());
       routes.set(port, proxy.port);
       this.#links.addClient(index, place, proxy);
@@ -262,7 +276,13 @@ class ChaosRun {
   #readDirectly(place: number): void {
     const isGone = () => this.#nodes.isGone(place);
     const port = this.#cluster.ports[place]!;
-    const reader = new DirectReader(place, port, this.#keySpace, this.#recorder, isGone);
+    const reader = new DirectReader(
+      place,
+      new DirectReads(port, { tls: this.#cluster.tls }),
+      this.#keySpace,
+      this.#recorder,
+      isGone,
+    );
     this.#reading.push(reader.run(this.#signal));
   }
 
@@ -273,7 +293,7 @@ class ChaosRun {
     const env = { clock: new BunClock(), net: new RoutedNet(routes) };
     const { lanes, thinkMsMax, timeoutMs } = plan;
     const portsNow = () => this.#nodes.members.map((place) => this.#cluster.ports[place]!);
-    const connect = () => this.#cluster.client({ timeoutMs, env }, portsNow());
+    const connect = () => this.#cluster.client({ timeoutMs, env, ...this.#login }, portsNow());
     this.#watchingClients.push(connect());
     const recorder = this.#recorder;
     const ledger = this.#ledger;

@@ -1,4 +1,4 @@
-import { DirectReads } from "../e2e/direct-reads.ts";
+import type { DirectReads } from "../e2e/direct-reads.ts";
 import { endAfter } from "./chaos-client.ts";
 import type { KeySpace } from "./key-space.ts";
 import type { Recorder } from "./recorder.ts";
@@ -21,10 +21,16 @@ export class DirectReader {
   readonly #isGone: () => boolean;
 
   /** `isGone` returns true when the node has been removed. */
-  constructor(node: number, port: number, keySpace: KeySpace, recorder: Recorder, isGone: () => boolean) {
+  constructor(
+    node: number,
+    reads: DirectReads,
+    keySpace: KeySpace,
+    recorder: Recorder,
+    isGone: () => boolean,
+  ) {
     this.#isGone = isGone;
     this.#name = `direct.${node + 1}`;
-    this.#reads = new DirectReads(port);
+    this.#reads = reads;
     this.#keySpace = keySpace;
     this.#recorder = recorder;
   }

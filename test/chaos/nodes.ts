@@ -211,6 +211,7 @@ export class Nodes {
     const { configPath } = this.cluster.servers[index]!;
     const config = JSON.parse(readFileSync(configPath, "utf8"));
     config.servers[config.me].port = freePorts(1)[0];
+    config.servers[config.me].peerPort &&= freePorts(1)[0];
     writeFileSync(`${path}.yml`, JSON.stringify({ ...config, dataDir }));
     const via = this.members.find((each) => each !== index);
     const isJoined = this.#joined.has(index) && via !== undefined;

@@ -7,9 +7,10 @@ export const descriptorsMax = 320;
 /** The setting `limits.connections` of each server. Many more strangers connect at the same time. */
 export const clientConnectionsMax = 150;
 const strangersMax = 900;
+const halfHandshake = Uint8Array.of(0x16, 3, 1, 2, 0, 1);
 
 /**
- * Opens connections that never send anything. The server must refuse some of them, and still serve its members and
+ * Opens connections that never finish a hello. The server must refuse some of them, and still serve its members and
  * clients.
  */
 const strangers: Fault = {
@@ -19,12 +20,14 @@ const strangers: Fault = {
     const { nodes } = stage;
     const [victim] = await (prng.chance(1, 2) ? theLeader : anyOne)(stage, prng);
     if (victim === undefined) return undefined;
-    const port = nodes.cluster.ports[victim]!;
+    const { ports, peerPorts, tls } = nodes.cluster;
+    const port = (tls !== undefined && prng.chance(1, 2) ? peerPorts : ports)[victim]!;
     let refused = 0;
     const sockets = Array.from({ length: strangersMax }, (): Socket => {
       const socket = connect(port, "127.0.0.1");
       socket.on("close", () => refused++);
       socket.on("error", () => {});
+      if (tls !== undefined) socket.write(halfHandshake);
       return socket;
     });
     let met = false;

@@ -7,6 +7,7 @@ import {
   makeKVClient,
   type NodeStatus,
 } from "../../src/client/kv-client.ts";
+import type { CertificateFiles } from "../tls/certificates.ts";
 import { kvraft, type Outcome, type RunOptions } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { temporaryFolder } from "./processes.ts";
@@ -26,6 +27,8 @@ export interface ClusterOptions extends Overrides {
   readonly nodes?: number;
   /** Returns the data folder of node `index`. By default it is below a temporary folder. */
   readonly dataDir?: (index: number) => string;
+  /** Turns mutual TLS on everywhere, with this one certificate. Each server then has a port for its peers. */
+  readonly tls?: CertificateFiles | undefined;
   /** See ServerProcess. */
   readonly wrapper?: readonly string[];
 }
@@ -35,6 +38,7 @@ export class Cluster {
   /** A temporary folder for configurations, logs and data. */
   readonly folder = temporaryFolder();
   readonly #ports: number[] = [];
+  readonly #peerPorts = new Map<number, number>();
   readonly #servers: ServerProcess[] = [];
   /** The number of servers that form the cluster. The others join it later. */
   readonly #founderCount: number;
@@ -65,6 +69,15 @@ export class Cluster {
     return this.#ports;
   }
 
+  get tls(): CertificateFiles | undefined {
+    return this.#options.tls;
+  }
+
+  /** The ports that the servers dial, in the order of `ports`. */
+  get peerPorts(): readonly number[] {
+    return this.#ports.map((port) => this.#peerPorts.get(port) ?? port);
+  }
+
   get servers(): readonly ServerProcess[] {
     return this.#servers;
   }
@@ -84,11 +97,13 @@ export class Cluster {
   /** Writes the configuration of a node again, for its next start. `ports` is the list of servers in this configuration. */
   configure(index: number, ports = this.#listOf(index), overrides: Overrides = this.#options): void {
     const { timings, limits, history, logLevel } = overrides;
-    const servers = ports.map((port) => ({ ip: "127.0.0.1", port }));
+    const servers = ports.map((port) => ({ ip: "127.0.0.1", port, peerPort: this.#peerPorts.get(port) }));
+    const { tls } = this;
+    const security = tls && { tls: { cert: tls.cert, key: tls.key, clientCa: tls.ca }, peerTls: tls };
     const me = ports.length === 1 ? 0 : index;
     const config = { me, servers, dataDir: this.dataDir(index), timings, limits, history, logLevel };
     // The file is JSON, which is also valid YAML.
-    writeFileSync(this.servers[index]!.configPath, JSON.stringify(config, null, 2));
+    writeFileSync(this.servers[index]!.configPath, JSON.stringify({ ...config, ...security }, null, 2));
   }
 
   dataDir(index: number): string {
@@ -132,7 +147,7 @@ export class Cluster {
   client(options: KVClientOptions = {}, ports: readonly number[] = this.ports): KVClient {
     const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
     const ends = options.env === undefined ? clientEndsOf(addresses) : clientEndsOf(addresses, options.env);
-    const client = makeKVClient(ends, options);
+    const client = makeKVClient(ends, { tls: this.tls, ...options });
     this.#clients.push(client);
     return client;
   }
@@ -140,13 +155,16 @@ export class Cluster {
   /** Runs a command of the binary on this cluster. When `args` begin with `-e`, that list of servers is used instead. */
   cli(args: readonly string[], options: RunOptions = {}): Promise<Outcome> {
     const endpoints = args[0] === "-e" ? [] : ["-e", this.endpoints];
-    return kvraft([...endpoints, ...args], { cwd: this.folder, ...options });
+    const { tls } = this;
+    const tlsFlags = tls === undefined ? [] : ["--cacert", tls.ca, "--cert", tls.cert, "--key", tls.key];
+    return kvraft([...endpoints, ...tlsFlags, ...args], { cwd: this.folder, ...options });
   }
 
   /** Returns the status of each node, in the order of the nodes. */
   async status(): Promise<NodeStatus[]> {
     const client = makeKVClient(clientEndsOf(this.ports.map((port) => ({ host: "127.0.0.1", port }))), {
       timeoutMs: 500,
+      tls: this.tls,
     });
     try {
       return await client.status();
@@ -227,6 +245,7 @@ export class Cluster {
     const index = this.#ports.length;
     const path = join(this.folder, `server${index + 1}`);
     this.#ports.push(port);
+    if (this.tls !== undefined) this.#peerPorts.set(port, freePorts(1)[0]!);
     this.#servers.push(new ServerProcess(`${path}.yml`, `${path}.txt`, this.#options.wrapper));
     return index;
   }

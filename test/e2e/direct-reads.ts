@@ -1,4 +1,9 @@
-import { clientEndsOf } from "../../src/client/kv-client.ts";
+import {
+  clientEndsOf,
+  type KVClient,
+  type KVClientOptions,
+  makeKVClient,
+} from "../../src/client/kv-client.ts";
 import { statusNumber } from "../../src/kv/result-status.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteReader } from "../../src/lib/codec.ts";
@@ -10,9 +15,12 @@ import { encodeRequestHead } from "../../src/rpc/request.ts";
 /** Reads from exactly one node. Each read is sent once, and is never sent to another node. */
 export class DirectReads {
   readonly #end: ClientEnd;
+  /** Makes no calls. It gives the connection its TLS and its login. */
+  readonly #client: KVClient;
 
-  constructor(port: number) {
+  constructor(port: number, options: KVClientOptions = {}) {
     this.#end = clientEndsOf([{ host: "127.0.0.1", port }])[0]!;
+    this.#client = makeKVClient([this.#end], options);
   }
 
   /** Returns the value, or undefined when the node did not send it in time. */
@@ -34,6 +42,6 @@ export class DirectReads {
   }
 
   close(): Promise<void> {
-    return this.#end.close();
+    return this.#client.close();
   }
 }

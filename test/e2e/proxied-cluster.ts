@@ -30,13 +30,13 @@ export class Proxies {
 
   /** Makes the proxies of servers that were added later. */
   extend(): void {
-    const { ports, servers } = this.#cluster;
+    const { peerPorts: ports, servers, tls } = this.#cluster;
     for (const from of ports.keys()) {
       this.rows[from] ??= [];
       const row = this.rows[from];
       for (const [to, port] of ports.entries())
         if (to >= row.length)
-          row.push(to === from ? undefined : new FrameProxy(port, this.#prng.fork(), this.#weather));
+          row.push(to === from ? undefined : new FrameProxy(port, this.#prng.fork(), this.#weather, tls));
       const path = this.#routesPath(from);
       const routes = row.flatMap((proxy, to) => (proxy === undefined ? [] : [[ports[to]!, proxy.port]]));
       // The rename is atomic, so a server reads either the old routes or the new ones.

@@ -4,6 +4,7 @@ import type { Prng } from "../../src/env/prng.ts";
 import { frameKind } from "../../src/rpc/frame.ts";
 import { frameHeaderBytes } from "../../src/rpc/wire-limits.ts";
 import { dataRetransmissionMs, retransmissionMs } from "../sim/retransmission.ts";
+import type { CertificateFiles } from "../tls/certificates.ts";
 import { freePorts } from "./ports.ts";
 
 /** The faults of a proxy, in both directions. They never apply to hellos, because no connection exists without these. */
@@ -28,12 +29,17 @@ export class FrameProxy {
   readonly #connections = new Set<Side>();
   readonly #listener;
 
-  constructor(targetPort: number, prng: Prng, weather?: Weather) {
+  /** With `files`, the proxy ends TLS on both sides, so that it still sees the frames. */
+  constructor(targetPort: number, prng: Prng, weather?: Weather, files?: CertificateFiles) {
+    const secured = files && {
+      tls: { ca: Bun.file(files.ca), cert: Bun.file(files.cert), key: Bun.file(files.key) },
+    };
     this.port = freePorts(1)[0]!;
     this.weather = weather;
     this.#listener = Bun.listen<Side>({
       hostname: "127.0.0.1",
       port: this.port,
+      ...secured,
       socket: {
         open: (socket) => {
           const near = new Side(socket, this, prng);
@@ -45,12 +51,11 @@ export class FrameProxy {
           Bun.connect<Side>({
             hostname: "127.0.0.1",
             port: targetPort,
+            ...secured,
+            data: far,
             socket: {
               ...events,
-              open: (target) => {
-                target.data = far;
-                far.opened(target);
-              },
+              open: (target) => far.opened(target),
               connectError: () => socket.terminate(),
             },
           }).catch(() => socket.terminate());

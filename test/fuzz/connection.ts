@@ -81,7 +81,7 @@ class Service implements ListenerOwner<{ name: string }> {
   }
 }
 
-function drawFrame(prng: Prng): Bytes {
+export function drawFrame(prng: Prng): Bytes {
   const body = (valid: () => Bytes): Bytes => randomOrMutated(prng, valid);
   const id = prng.u32();
   switch (prng.int(1, 5)) {
@@ -113,7 +113,7 @@ function drawFrame(prng: Prng): Bytes {
   }
 }
 
-function drawStream(prng: Prng): Bytes {
+export function drawStream(prng: Prng): Bytes {
   const hello = (): Bytes =>
     frameOf(
       frameKind.hello,

@@ -5,6 +5,8 @@ import { allocatedBytesOf } from "./allocation-meter.ts";
 /** Code that is fuzzed. Each case takes all random choices from its generator, so that the seed alone repeats it. */
 export interface FuzzTarget {
   readonly name: string;
+  /** Starts what all cases of a run share. Such a target works in real time, so its cases have no time limit. */
+  start?(): Promise<AsyncDisposable>;
   /** Runs one case, and throws when it fails. `note` keeps the input for the message. */
   run(prng: Prng, note: (input: Bytes) => void): void | Promise<void>;
   /** Checks one input. Only targets whose input is just bytes have this function. Their inputs can be saved in `cases/`. */
@@ -89,6 +91,7 @@ export async function fuzz(
   begins: (seed: number) => void = () => {},
 ): Promise<FuzzRun> {
   const { casesMax = Number.POSITIVE_INFINITY, secondsMax = Number.POSITIVE_INFINITY } = bounds;
+  await using _ = await target.start?.();
   const startedAt = performance.now();
   let pausedAt = startedAt;
   let slowestMs = 0;
@@ -120,7 +123,8 @@ async function runCase(target: FuzzTarget, seed: number): Promise<number> {
   try {
     const ms = await timed();
     // The machine may have been busy. So a slow case runs again, and fails only when it is slow again.
-    if (ms > caseMsMax) ensure((await timed()) <= caseMsMax, `a case takes at most ${caseMsMax} ms`);
+    if (ms > caseMsMax && target.start === undefined)
+      ensure((await timed()) <= caseMsMax, `a case takes at most ${caseMsMax} ms`);
     return ms;
   } catch (error) {
     throw new Error(failureText(target.name, seed, input, error), { cause: error });

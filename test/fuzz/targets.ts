@@ -12,6 +12,7 @@ import { messagesTarget } from "./messages.ts";
 import { raftLogTarget } from "./raft-log.ts";
 import { sqliteTarget, storeTarget } from "./store.ts";
 import { tableBlocksTarget } from "./table-blocks.ts";
+import { tlsPortTarget } from "./tls-port.ts";
 import { writeAheadLogTarget } from "./write-ahead-log.ts";
 
 /** The targets for all code that reads data from outside. */
@@ -22,6 +23,7 @@ export const targets: readonly FuzzTarget[] = [
   connectionTarget,
   clientTarget,
   impostorTarget,
+  tlsPortTarget,
   identityTarget,
   raftLogTarget,
   writeAheadLogTarget,

@@ -150,6 +150,7 @@ test("openssl s_client is refused without a certificate and with TLS 1.1, and ge
   expect(await openssl("-tls1_2", "-reconnect", "-cert", alice.cert, "-key", alice.key)).not.toContain(
     "Reused",
   );
+  expect(await openssl("-tls1_2", "-cipher", "SHA1")).toContain("alert handshake failure");
   expect(await openssl("-tls1_1", "-cipher", "DEFAULT@SECLEVEL=0")).toContain("alert protocol version");
   await node.logs("a version of TLS before 1.2");
 });

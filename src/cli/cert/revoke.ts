@@ -7,7 +7,7 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { printDone } from "../output.ts";
-import { CertFolder, dirFlag, peerFlag, readCertificates, loadAuthority } from "./cert-folder.ts";
+import { CertFolder, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-folder.ts";
 
 export const certRevokeCommand: Command = {
   name: "cert revoke",

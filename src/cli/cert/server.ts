@@ -2,7 +2,7 @@ import { isAnyHost, isHost } from "../../lib/address.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, peerFlag, loadAuthority } from "./cert-folder.ts";
+import { CertFolder, daysFlag, dirFlag, loadAuthority, peerFlag } from "./cert-folder.ts";
 
 /** macOS refuses the certificate of a server that is valid for more than 825 days. */
 const daysDefault = 730;
