@@ -28,10 +28,10 @@ const before = await records();
 afterEach(async () => expect(await records()).toEqual(before));
 afterAll(() => root.close().then(() => stage.close()));
 
-function bench(flags: string, world = new World()) {
+function bench(flags: string, world = new World(), command = "bench") {
   Object.assign(world, { openClient: processContext().openClient });
   world.environment = { KVRAFT_USER: "tester", KVRAFT_PASSWORD: password, KVRAFT_CACERT: ca };
-  return world.run("bench", "-e", `${host}:${port}`, "--timeout", "60s", ...flags.split(" "));
+  return world.run(command, "-e", `${host}:${port}`, "--timeout", "60s", ...flags.split(" "));
 }
 
 async function revision(): Promise<number> {
@@ -95,4 +95,12 @@ test.each([
     status: 2,
     err: expect.stringContaining(`${name} found "${value}", wanted`),
   });
+});
+
+test("at the prompt, bench opens further connections with the TLS and the user of the prompt", async () => {
+  const world = new World();
+  world.input = [Buffer.from("bench --clients 2 --key-count 2 --seconds 0.05")];
+  const { status, out, err } = await bench("-o json", world, "repl");
+  expect([status, err]).toEqual([0, ""]);
+  expect(JSON.parse(out).operations).toBeGreaterThan(0);
 });

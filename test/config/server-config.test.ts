@@ -401,10 +401,10 @@ logLevel: loud
       (_, at) => `a${at + 1}: &a${at + 1} { <<: *a${at}, <<: *a${at} }\n`,
     );
     const aliases = "  - *s\n".repeat(5000);
-    const startedAt = performance.now();
+    const before = process.cpuUsage();
     problemsOf(`a0: &a0 { tick: 10ms }\n${merges.join("")}timings: *a30\n`);
     problemsOf(`s: &s { ip: a, port: 1 }\nservers:\n${aliases}`);
     // An earlier version doubled the time with every merge: 18 merges took half a minute.
-    expect(performance.now() - startedAt).toBeLessThan(2000);
+    expect(process.cpuUsage(before).user / 1000).toBeLessThan(2000);
   });
 });

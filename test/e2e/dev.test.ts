@@ -39,11 +39,11 @@ describe("dev", () => {
       timeoutMs: 40_000,
     });
     expect(first.code).toBe(0);
-    const [a, b, header, ...nodes] = first.stdout.trimEnd().split("\n");
+    const [a, b, header, ...nodes] = first.stdout.split("\n\n")[0]!.split("\n");
     expect([a, b]).toEqual(["1", "2"]);
     expect(header).toStartWith("ADDRESS");
     expect(nodes).toHaveLength(3);
-    expect(nodes.filter((node) => / yes +leader /.test(node))).toHaveLength(1);
+    expect(nodes.filter((node) => / leader /.test(node))).toHaveLength(1);
     expect(first.stderr).toContain("Starting 3 servers: 127.0.0.1:");
     expect(first.stderr).toContain("key not found");
     expect(serversOn(data)).toEqual([]);

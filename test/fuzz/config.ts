@@ -152,7 +152,9 @@ function checkFile(content: Bytes): void {
     tickMs <= heartbeatMs && heartbeatMs < electionMinMs && electionMinMs < electionMaxMs,
     "the timings are in order",
   );
-  for (const number of [...Object.values(timings), ...Object.values(limits)])
+  const { quotaBytes, ...otherLimits } = limits;
+  ensure(Number.isSafeInteger(quotaBytes), "the quota is a whole number, and 0 means none");
+  for (const number of [...Object.values(timings), ...Object.values(otherLimits)])
     ensure(Number.isSafeInteger(number) && number > 0, "timings and limits are whole numbers");
 }
 

@@ -1,5 +1,6 @@
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
+import { tellProblem } from "../messages.ts";
 import { printDone } from "../output.ts";
 import { withClient } from "../with-client.ts";
 
@@ -32,7 +33,8 @@ export function changingCommand(description: Description, prepare: Prepare<void>
 /** Makes a command that prints the text that its work returns. Undefined means that the user or role does not exist. */
 export function showingCommand(description: Description, prepare: Prepare<string | undefined>): Command {
   return commandOf(description, prepare, (text, { stdout, stderr }) => {
-    if (text === undefined) stderr.write(`${description.name.split(" ")[0]} not found\n`);
+    if (text === undefined)
+      tellProblem({ stderr }, "NOT_FOUND", `${description.name.split(" ")[0]} not found`);
     else stdout.write(text);
     return text === undefined ? exitStatus.negative : exitStatus.done;
   });

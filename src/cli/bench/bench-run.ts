@@ -16,18 +16,16 @@ export class BenchRun {
   readonly #plan: BenchPlan;
   /** Writes and deletes the keys. The load has its own connections. */
   readonly #client: Client;
-  readonly #openAnother: () => Promise<Client>;
   readonly #connections: Client[] = [];
   readonly #workload: Workload;
   readonly #line: ProgressLine;
   #load: Load<Client> | undefined;
   #interruption: InterruptStatus | undefined;
 
-  constructor(context: Context, plan: BenchPlan, client: Client, openAnother: () => Promise<Client>) {
+  constructor(context: Context, plan: BenchPlan, client: Client) {
     this.#context = context;
     this.#plan = plan;
     this.#client = client;
-    this.#openAnother = openAnother;
     this.#workload = new Workload(plan);
     this.#line = new ProgressLine(context.stderr);
   }
@@ -59,7 +57,7 @@ export class BenchRun {
     if (mix.get || mix.scan || mix.txn)
       await this.#workload.fill(this.#client, (done) => goesOn(`writing key ${done} of ${keyCount}`));
     for (let at = 0; at < connections && goesOn(`opening connection ${at + 1} of ${connections}`); at++) {
-      this.#connections.push(await this.#openAnother());
+      this.#connections.push(this.#client.duplicate());
       // The first request finds the leader and logs in, which must not count as latency.
       await this.#connections[at]!.getBytes(prefix);
     }

@@ -1,4 +1,4 @@
-import type { Client, Command, Context } from "../context.ts";
+import type { Command } from "../context.ts";
 import { withClient } from "../with-client.ts";
 import { benchFlags, benchPlanOf } from "./bench-flags.ts";
 import { BenchRun } from "./bench-run.ts";
@@ -25,14 +25,8 @@ export const benchCommand: Command = {
   ],
   run: async (context, call) => {
     const plan = benchPlanOf(call, benchCommand);
-    // All connections use the servers and the credentials of the first client.
-    let openAnother: () => Promise<Client>;
-    const openClient: Context["openClient"] = (...options) => {
-      openAnother = () => context.openClient(...options);
-      return openAnother();
-    };
-    return withClient({ ...context, openClient }, call.settings, (client) =>
-      new BenchRun(context, plan, client, openAnother).run(call.settings.format),
+    return withClient(context, call.settings, (client) =>
+      new BenchRun(context, plan, client).run(call.settings.format),
     );
   },
 };
