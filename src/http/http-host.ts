@@ -12,7 +12,7 @@ import type { CallResult } from "../rpc/pending-calls.ts";
 
 /** Everything that the HTTP port needs from the program around it. */
 export interface HttpHost {
-  readonly env: Pick<Env, "clock" | "net">;
+  readonly env: Pick<Env, "clock" | "net" | "collect">;
   readonly settings: HttpSettings;
   readonly tls: ReloadableTls | undefined;
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "clientBytes">;

@@ -1,9 +1,11 @@
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { Acceptor, Net, Socket } from "../../env/net.ts";
+import type { Env } from "../../env/env.ts";
+import type { Acceptor, Socket } from "../../env/net.ts";
 import { problemOfTrust, type ReloadableTls } from "../../env/tls.ts";
 import type { Address } from "../../lib/address.ts";
 import { HeldBytes } from "../../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";
+import { collections } from "../../rpc/wire-limits.ts";
 import { HttpError } from "../http-error.ts";
 import { idleMsMax, stopMsMax, sweepEveryMs } from "../http-limits.ts";
 import { Exchange } from "./exchange.ts";
@@ -13,7 +15,7 @@ import { ClientGone, SocketStream, type StreamOwner } from "./socket-stream.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 export interface HttpListenerOptions {
-  readonly env: { readonly clock: Clock; readonly net: Net };
+  readonly env: Pick<Env, "clock" | "net" | "collect">;
   readonly address: Address;
   readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
@@ -35,6 +37,8 @@ export class HttpListener implements StreamOwner {
   readonly #streams = new Set<SocketStream>();
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
+  /** The number of garbage collections still to run, one with each sweep, after much memory was freed. */
+  #collections = 0;
   #isClosing = false;
   #sweep: Timer | undefined;
 
@@ -42,7 +46,9 @@ export class HttpListener implements StreamOwner {
     const { env, address, bytesMax, log } = options;
     this.#options = options;
     this.clock = env.clock;
-    this.held = new HeldBytes("HTTP connections", bytesMax);
+    this.held = new HeldBytes("HTTP connections", bytesMax, () => {
+      this.#collections = collections;
+    });
     this.#warnings = new RateLimitedLog(env.clock, (line) => log("warn", line));
     this.#bugs = new RateLimitedLog(env.clock, (line) => log("error", line));
     this.#acceptor = env.net.listen(address.host, address.port, (socket) => this.#accept(socket));
@@ -157,6 +163,7 @@ export class HttpListener implements StreamOwner {
   #closeOverdue(): void {
     const nowMs = this.clock.monotonicMs();
     for (const stream of this.#streams) if (stream.deadlineMs <= nowMs) stream.terminate();
+    if (this.#collections-- > 0) this.#options.env.collect?.();
     this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());
   }
 }
