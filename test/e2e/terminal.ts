@@ -24,6 +24,11 @@ export class Terminal {
     );
   }
 
+  /** Everything that the terminal has shown so far. */
+  get shown(): string {
+    return this.#shown;
+  }
+
   get pid(): number {
     return this.#child.pid;
   }

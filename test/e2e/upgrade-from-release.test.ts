@@ -33,17 +33,21 @@ for (const version of programs)
       server.start();
     }
     await cluster.awaitLeader();
-    const client = cluster.client({ timeoutMs: 20_000 });
+    // The programs get their password before the upgrade, so they need no restart when users are turned on.
+    const root = { user: "root", password: "secret" };
+    const client = cluster.client({ timeoutMs: 20_000, ...root });
     await client.put("before", "1");
     // An old server does not know what is new. The error says what to do.
     const level = levels[version]!;
     await awaitLevel(cluster, level);
     if (level < 2) await expectTooOld(Array.fromAsync(client.scan()));
     else expect(await client.increment("before")).toBe(2n);
-    const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
+    const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000, ...root })));
 
     for (const [index, server] of cluster.servers.entries()) {
       await awaitLevel(cluster, level);
+      await expectTooOld(client.users.add(root.user, root.password));
+      await expectTooOld(client.roles.add("early"));
       if (level < 3) {
         await expectTooOld(client.put("early", "1", { ttlMs: 1000 }));
         await expectTooOld(client.lock("early"));
@@ -56,9 +60,18 @@ for (const version of programs)
       await cluster.awaitCaughtUp(index);
     }
     await awaitLevel(cluster, supportedLevel);
+    await client.users.add(root.user, root.password);
+    await client.users.grant(root.user, "admin");
+    await client.auth.enable();
+    expect(
+      await cluster
+        .client()
+        .get("before")
+        .catch((error) => error.code),
+    ).toBe("ErrUnauthenticated");
     await workload.gaps();
     await workload.stop();
-    await workload.check(cluster.client());
+    await workload.check(cluster.client(root));
     expect([workload.unknownCount, workload.notDoneCount]).toEqual([0, 0]);
 
     const { results } = await client

@@ -16,7 +16,7 @@ breakCode(canary);
 const { drawPlan } = await import("./draw-plan.ts");
 const { runPlan } = await import("./run-plan.ts");
 
-const { kinds, isStatic = false, hasPrograms, hasLeases, hasWatchers, hasLocks } = canary;
+const { kinds, isStatic = false, hasPrograms, hasLeases, hasWatchers, hasLocks, hasUsers } = canary;
 const first = Number(from ?? canary.firstSeed ?? 1);
 const runsMax = Number(runs ?? canary.runsMax);
 const remembered = from === undefined ? (rememberedSeeds as Record<string, number>)[name!] : undefined;
@@ -24,7 +24,7 @@ const seeds = Array.from({ length: runsMax }, (_, at) => first + at);
 seeds.sort((a, b) => Number(b === remembered) - Number(a === remembered));
 for (const [at, seed] of seeds.entries()) {
   const { reason } = await runPlan(
-    drawPlan(seed, { kinds, isStatic, hasPrograms, hasLeases, hasWatchers, hasLocks }),
+    drawPlan(seed, { kinds, isStatic, hasPrograms, hasLeases, hasWatchers, hasLocks, hasUsers }),
   );
   if (reason === undefined) continue;
   console.log(JSON.stringify({ seeds: at + 1, seed, found: reason.split("\n")[0] }));

@@ -30,6 +30,8 @@ export interface Canary {
   readonly hasWatchers?: boolean;
   /** Search only worlds with programs that compete for a lock. */
   readonly hasLocks?: boolean;
+  /** Search only worlds with users. */
+  readonly hasUsers?: boolean;
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

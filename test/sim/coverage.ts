@@ -1,10 +1,16 @@
 import type { WatchCounts } from "../history/watcher.ts";
 import type { OperatorCounts } from "./operator.ts";
+import type { PermissionCounts } from "./permission-checker.ts";
 import type { RaftCoverage } from "./raft-checker.ts";
 import type { NetCounts } from "./sky.ts";
 
 /** How often a run had events that only some runs have. */
-export interface Coverage extends RaftCoverage, OperatorCounts, WatchCounts, Omit<NetCounts, "delivered"> {
+export interface Coverage
+  extends RaftCoverage,
+    OperatorCounts,
+    WatchCounts,
+    PermissionCounts,
+    Omit<NetCounts, "delivered"> {
   /** Files that were removed from the front of a log. */
   dropped: number;
   /** Nodes that learned of their own removal. */

@@ -28,6 +28,8 @@ export interface DrawOptions {
   readonly hasWatchers?: boolean | undefined;
   /** Whether programs compete for a lock. Default: in some worlds, if no other option is given. */
   readonly hasLocks?: boolean | undefined;
+  /** Whether users are on. Default: in some worlds, if no other option is given; with SECURE=1 in nearly all of these. */
+  readonly hasUsers?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -59,13 +61,22 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
-  const plan = drawWatchers(seed, options);
+  const plan = drawGuests(seed, options);
   const prng = new Prng(seed ^ programStream);
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty || options.kinds;
   const hasPrograms = options.hasPrograms ?? (!isLater && prng.chance(1, 4));
   // A program could begin with the other cluster, and would belong to it then.
   const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
   return hasPrograms && !hasForeigners ? withPrograms(plan, prng) : plan;
+}
+
+function drawGuests(seed: number, options: DrawOptions): Plan {
+  const plan = drawWatchers(seed, options);
+  const prng = new Prng(seed ^ guestStream);
+  const isDrawn = prng.chance(1, 6) || process.env["SECURE"] === "1";
+  const hasUsers = options.hasUsers ?? (Object.keys(options).length === 0 && isDrawn);
+  const hasForeigners = plan.incidents.some(({ kind }) => kind === "foreign");
+  return hasUsers && !hasForeigners ? { ...plan, guests: prng.int(1, 2) } : plan;
 }
 
 function drawHolders(seed: number, options: DrawOptions): Plan {
@@ -375,4 +386,5 @@ const peerPortStream = 0x9e_e7;
 const levelStream = 0x1e_7e;
 const holderStream = 0x1e_a5_e5;
 const watcherStream = 0x3a_7c_4e;
+const guestStream = 0x6e_57;
 const programStream = 0x90_6a;

@@ -1,3 +1,4 @@
+import type { LoginOptions } from "../../src/client/client-options.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { renewCommand } from "../../src/kv/command.ts";
 import { statusOf } from "../../src/kv/result-status.ts";
@@ -6,13 +7,13 @@ import type { Address } from "../../src/lib/address.ts";
 import { assert } from "../../src/lib/assert.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteReader, type ByteWriter } from "../../src/lib/codec.ts";
-import { ClientEnd } from "../../src/rpc/client-end.ts";
-import { makeHello, noId } from "../../src/rpc/hello.ts";
+import type { ClientEnd } from "../../src/rpc/client-end.ts";
 import { method } from "../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../src/rpc/reply.ts";
 import { encodeRequestHead, mayForward } from "../../src/rpc/request.ts";
 import { bytesOf, commandOf, grant, head, leaseId, put, renewedIn } from "../kv/timed-replica.ts";
 import type { LifetimeChecker } from "./lifetime-checker.ts";
+import { endsWithLogin } from "./sim-logins.ts";
 import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
@@ -26,6 +27,8 @@ const callMsMax = 1_000;
 export interface HolderWorld {
   readonly timeline: Timeline;
   readonly net: SimNet;
+  /** Empty in a world without users. */
+  readonly login: LoginOptions;
   readonly addresses: readonly Address[];
   readonly checker: LifetimeChecker;
   /** The rate of the fastest clock of a server. */
@@ -56,8 +59,7 @@ export class LeaseHolder {
     this.#lastId = (place + 1) * 0x1_0000;
     this.#process = new SimProcess(world.timeline, { name });
     const env = { clock: this.#process, net: world.net.of(this.#process, name) };
-    const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
-    this.#ends = world.addresses.map((address) => new ClientEnd(env, address, hello));
+    this.#ends = endsWithLogin(env, world.addresses, world.login);
   }
 
   start(): void {

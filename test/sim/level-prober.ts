@@ -1,13 +1,14 @@
+import type { LoginOptions } from "../../src/client/client-options.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { encodeCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";
 import { type Status, statusOf } from "../../src/kv/result-status.ts";
 import type { Address } from "../../src/lib/address.ts";
 import { ByteReader } from "../../src/lib/codec.ts";
-import { ClientEnd } from "../../src/rpc/client-end.ts";
-import { makeHello, noId } from "../../src/rpc/hello.ts";
+import type { ClientEnd } from "../../src/rpc/client-end.ts";
 import { method } from "../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
+import { endsWithLogin } from "./sim-logins.ts";
 import type { SimNet } from "./sim-net.ts";
 import { SimProcess } from "./sim-process.ts";
 import type { Timeline } from "./timeline.ts";
@@ -29,11 +30,16 @@ export class LevelProber {
   /** The place in `#ends` of the next try. */
   #next: number;
 
-  constructor(timeline: Timeline, net: SimNet, addresses: readonly Address[], prng: Prng) {
+  constructor(
+    timeline: Timeline,
+    net: SimNet,
+    addresses: readonly Address[],
+    login: LoginOptions,
+    prng: Prng,
+  ) {
     this.#process = new SimProcess(timeline, { name: "prober" });
     const env = { clock: this.#process, net: net.of(this.#process, "prober") };
-    const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
-    this.#ends = addresses.map((address) => new ClientEnd(env, address, hello));
+    this.#ends = endsWithLogin(env, addresses, login);
     this.#next = prng.int(0, addresses.length - 1);
     timeline.after(0, this.#process, () => void this.#run());
   }

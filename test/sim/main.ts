@@ -4,6 +4,7 @@
  *     RUNS=2000        how many seeds, counted up from a random one [100]
  *     FROM=n           with RUNS: the first seed, instead of a random one
  *     SEED=n           repeats this seed; a commit hash is a seed, too
+ *     SECURE=1         turns users on in every world without a foreign cluster; repeat its seeds with SECURE=1, too
  *     TRACE=1          with SEED: prints every event
  *     SHRINK=1         with SEED: makes a failing world smaller, and prints the rest
  */

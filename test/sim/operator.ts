@@ -1,4 +1,5 @@
 import { clientEndsOf } from "../../src/client/client-ends.ts";
+import type { LoginOptions } from "../../src/client/client-options.ts";
 import { KVClient, KVError, type MemberChange } from "../../src/client/kv-client.ts";
 import type { MemberStatus } from "../../src/client/member-list.ts";
 import { Prng } from "../../src/env/prng.ts";
@@ -17,6 +18,8 @@ export interface OperatorWorld {
   readonly net: SimNet;
   readonly trace: Trace;
   readonly machines: readonly SimMachine[];
+  /** Empty in a world without users. */
+  readonly login: LoginOptions;
   /** All addresses at which servers may be. */
   readonly addresses: readonly Address[];
   /** The id of the node to which a machine's folder belongs. Undefined until the node is a member. */
@@ -73,7 +76,8 @@ export class SimOperator {
       net: net.of(this.#process, "operator"),
       newName: () => `operator/${names.u32().toString(36)}`,
     };
-    this.#clientOf = (servers) => new KVClient(clientEndsOf(servers, env), { env, timeoutMs: 2000 });
+    this.#clientOf = (servers) =>
+      new KVClient(clientEndsOf(servers, env), { env, timeoutMs: 2000, ...world.login });
     this.#client = this.#clientOf(addresses);
   }
 

@@ -324,6 +324,8 @@ export interface Plan {
   readonly holders?: number;
   /** The number of programs that watch keys. */
   readonly watchers?: number;
+  /** The number of users whose rights change all the time. Only a world with such guests has users. */
+  readonly guests?: number;
   /** How much of the past the servers keep. Default: little. */
   readonly history?: History;
   readonly keys: number;
@@ -374,6 +376,7 @@ export function describePlan(plan: Plan): string[] {
   const disks = machines.map(({ writeMsMin, writeMsMax }) => `${writeMsMin}..${writeMsMax}`);
   return [
     `world: ${plan.founders} of ${machines.length} nodes, ${clients.length} clients (depth ${depths}), ${operations} operations on ${plan.keys} keys` +
+      `${plan.guests ? `; users are on, with ${plan.guests} guests` : ""}` +
       `${plan.watchers ? `; ${plan.watchers} watchers` : ""}` +
       `${plan.holders === undefined ? "" : `; ${plan.holders} holders of leases`}` +
       `${plan.lockHolders === undefined ? "" : `; holders of a lock ${JSON.stringify(plan.lockHolders)}`}` +

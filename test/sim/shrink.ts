@@ -50,6 +50,7 @@ async function dropIncidents(best: () => Plan, isStillRed: IsStillRed): Promise<
 function calmer(plan: Plan): Partial<Plan>[] {
   const { weather, machines, programs = [] } = plan;
   return [
+    ...(plan.guests ? [{ guests: 1 }, { guests: 0 }] : []),
     ...(plan.watchers === undefined ? [] : [{ watchers: 1 }, { watchers: 0 }]),
     ...(programs.length > 0 ? [{ programs: [] }, { programs: programs.slice(0, 1) }] : []),
     ...(plan.lockHolders?.length ? [{ lockHolders: [] }] : []),

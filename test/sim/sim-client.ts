@@ -1,4 +1,5 @@
 import { clientEndsOf } from "../../src/client/client-ends.ts";
+import type { LoginOptions } from "../../src/client/client-options.ts";
 import { KVClient, KVError } from "../../src/client/kv-client.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import type { Address } from "../../src/lib/address.ts";
@@ -13,6 +14,8 @@ export interface ClientWorld {
   readonly timeline: Timeline;
   readonly net: SimNet;
   readonly trace: Trace;
+  /** Empty in a world without users. */
+  readonly login: LoginOptions;
   readonly addresses: readonly Address[];
   readonly keys: number;
   readonly valueBytesMax: number;
@@ -42,6 +45,8 @@ export class SimClient {
   readonly waits: { readonly endMs: number; readonly ms: number }[] = [];
   /** How many times the servers have forgotten a session of this client. */
   endedSessions = 0;
+  /** The first error that refused the user of this client. */
+  denial: string | undefined;
 
   constructor(world: ClientWorld, place: number, plan: ClientPlan, prng: Prng) {
     this.name = `c${place + 1}`;
@@ -58,7 +63,11 @@ export class SimClient {
       net: net.of(this.#process, this.name),
       newName: () => `${this.name}/${++session}-${names.u32().toString(36)}`,
     };
-    this.client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: plan.timeoutMs });
+    this.client = new KVClient(clientEndsOf(addresses, env), {
+      env,
+      timeoutMs: plan.timeoutMs,
+      ...world.login,
+    });
   }
 
   /** The number of requests in flight. */
@@ -99,6 +108,7 @@ export class SimClient {
       outcome = error.outcome === "unknown" ? "unknown" : "failed";
       why = `${error.code}: ${error.message}`;
       if (error.code === "ErrSessionEnded") this.endedSessions++;
+      if (error.code === "ErrPermission" || error.code === "ErrUnauthenticated") this.denial ??= why;
     }
     this.#active--;
     const end = timeline.stamp();

@@ -14,7 +14,13 @@ export class SimLockHolder {
   active = 0;
 
   constructor(
-    { timeline, net, trace, addresses }: Pick<ClientWorld, "timeline" | "net" | "trace" | "addresses">,
+    {
+      timeline,
+      net,
+      trace,
+      addresses,
+      login,
+    }: Pick<ClientWorld, "timeline" | "net" | "trace" | "addresses" | "login">,
     history: LockHistory,
     name: string,
     { ttlMs, clockRate, skewMs }: LockHolderPlan,
@@ -23,7 +29,7 @@ export class SimLockHolder {
     const clock = new SimProcess(timeline, { name, clockRate, skewMs });
     let names = 0;
     const env = { clock, net: net.of(clock, name), newName: () => `${name}/${++names}` };
-    const client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: 2000 });
+    const client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: 2000, ...login });
     const pause = (ms: number) => {
       trace.add(`${name} holds the lock and stands still for ${ms} ms`);
       // The program goes on before the timers of its client, which is the worst order.

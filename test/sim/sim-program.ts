@@ -23,7 +23,7 @@ export class SimProgram {
   #isActive = false;
 
   constructor(
-    world: Pick<ClientWorld, "timeline" | "net" | "trace" | "addresses">,
+    world: Pick<ClientWorld, "timeline" | "net" | "trace" | "addresses" | "login">,
     history: DatabaseOperation[],
     place: number,
     plan: ProgramPlan,
@@ -43,7 +43,11 @@ export class SimProgram {
       net: net.of(this.#process, this.name),
       newName: () => `${this.name}/${++session}-${prng.u32().toString(36)}`,
     };
-    const client = new KVClient(clientEndsOf(addresses, env), { env, timeoutMs: plan.timeoutMs });
+    const client = new KVClient(clientEndsOf(addresses, env), {
+      env,
+      timeoutMs: plan.timeoutMs,
+      ...world.login,
+    });
     const options = { client, name: this.name, prng: prng.fork(), now: () => timeline.stamp() };
     this.#workload = new Workload({ ...options, prefix: programPrefix });
   }

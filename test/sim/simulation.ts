@@ -43,15 +43,18 @@ import { LevelProber } from "./level-prober.ts";
 import { LogChecker } from "./log-checker.ts";
 import { type Observer, observe } from "./observe.ts";
 import { SimOperator } from "./operator.ts";
+import { guestPrefix } from "./permission-checker.ts";
 import type { IncidentKind, Plan } from "./plan.ts";
 import { RaftChecker } from "./raft-checker.ts";
 import { restoredBase } from "./restored-founders.ts";
 import { SimClient } from "./sim-client.ts";
 import { SimLockHolder } from "./sim-lock-holder.ts";
+import { root, worker } from "./sim-logins.ts";
 import { type Ended, SimMachine } from "./sim-machine.ts";
 import { type NetWeather, SimNet } from "./sim-net.ts";
 import type { SimProcess } from "./sim-process.ts";
 import { programPrefix, SimProgram } from "./sim-program.ts";
+import { SimUsers } from "./sim-users.ts";
 import { SimWatchers } from "./sim-watchers.ts";
 import { type StoreWork, sumOfStoreWork } from "./sim-workers.ts";
 import { StateChecker } from "./state-checker.ts";
@@ -89,6 +92,8 @@ export class Simulation implements Observer {
   readonly #lockHolders: readonly SimLockHolder[];
   readonly #holders: readonly LeaseHolder[];
   readonly #watchers: SimWatchers;
+  /** Undefined in a world without users. */
+  readonly #users: SimUsers | undefined;
   readonly net: SimNet;
   readonly #weather: NetWeather;
   readonly #raft: RaftChecker;
@@ -145,7 +150,8 @@ export class Simulation implements Observer {
     const addresses = addressesOf(this.machines, plan);
     const { timeline, net, trace, history } = this;
     const { keys, valueBytesMax } = plan;
-    const world = { timeline, net, trace, history, addresses, keys, valueBytesMax };
+    const [login, admin] = plan.guests ? [worker, root] : [{}, {}];
+    const world = { timeline, net, trace, history, addresses, keys, valueBytesMax, login };
     this.clients = plan.clients.map((client, place) => new SimClient(world, place, client, prng.fork()));
     const { electionMinMs, electionMaxMs, tickMs } = plan.timings;
     const ticks = (ms: number) => Math.max(1, Math.round(ms / tickMs));
@@ -160,12 +166,13 @@ export class Simulation implements Observer {
     const isWise = (voters: readonly SimMachine[]) => this.#isWise(voters);
     const idOf = (machine: SimMachine) => this.#idOf(machine);
     const asked = (change: MemberChange) => this.#raft.changes.asked(change);
-    const operated = { timeline, net, trace, machines, addresses, idOf, asked, isWise };
+    const operated = { timeline, net, trace, machines, addresses, idOf, asked, isWise, login: admin };
     this.#operator = new SimOperator(operated, prng.fork());
     this.#prng = prng;
-    if (hasUpgrades(plan)) this.#prober = new LevelProber(timeline, net, addresses, prng.fork());
+    if (hasUpgrades(plan)) this.#prober = new LevelProber(timeline, net, addresses, admin, prng.fork());
     this.#programs = (plan.programs ?? []).map(
-      (program, place) => new SimProgram(world, this.databaseHistory, place, program, prng.fork()),
+      (program, place) =>
+        new SimProgram({ ...world, login: admin }, this.databaseHistory, place, program, prng.fork()),
     );
     const rateMax = Math.max(1, ...plan.machines.map(({ clockRate }) => clockRate));
     this.#leaderChanges = new LeaderChangeChecker(rateMax, base?.leaseMs ?? 0);
@@ -177,6 +184,8 @@ export class Simulation implements Observer {
     this.#lockHolders = (plan.lockHolders ?? []).map(
       (holder, place) => new SimLockHolder(world, this.#locks, `lock${place + 1}`, holder, prng.fork()),
     );
+    const visited = { ...world, checker: this.#state.permissions };
+    if (plan.guests) this.#users = new SimUsers(visited, this.#loop, plan.guests, prng.fork());
   }
 
   /** Runs to the end. Throws at the first error. */
@@ -186,14 +195,14 @@ export class Simulation implements Observer {
       this.#startAll();
       if (!this.plan.isFormationDisturbed)
         this.#loop.until("a cluster is formed and has a leader", formationMsMax, () => this.#isFormed());
+      this.#users?.setUp();
+      if (this.#hasUsersFirst) this.#loop.until("users are on", formationMsMax, () => this.#users!.isSetUp);
       const incidents = this.#beginFaults();
       this.#incidents = incidents;
       this.#loop.runFor(this.plan.faultsMs);
       this.#calm(incidents);
       this.#loop.until("every pending request is answered", calmMsMax, () =>
-        [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders].every(
-          ({ active }) => active === 0,
-        ),
+        this.#actors.every(({ active }) => active === 0),
       );
       if (this.#survivors !== undefined) this.#checkLiveness(this.#survivors);
       else this.#loop.runFor(hopelessMs);
@@ -221,6 +230,7 @@ export class Simulation implements Observer {
       ...{ ...counts, addressChanges, sharedAddresses },
       ...this.#state.lifetimes.counts,
       ...this.#watchers.counts,
+      ...this.#state.permissions.counts,
       dropped: this.#logs.dropped,
       hangingLeaders: this.#stores.hangingLeaders,
       wallMoves: this.#time.moves,
@@ -272,6 +282,17 @@ export class Simulation implements Observer {
     });
   }
 
+  /** All programs that send requests during the faults. */
+  get #actors(): readonly { readonly active: number; start(): void; stop(): void }[] {
+    const users = this.#users === undefined ? [] : [this.#users];
+    return [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders, ...users];
+  }
+
+  /** Whether users are on before the clients begin. In other worlds with users, they are turned on during the faults. */
+  get #hasUsersFirst(): boolean {
+    return this.#users !== undefined && !this.plan.isFormationDisturbed && this.#prober === undefined;
+  }
+
   #isFormed(): boolean {
     return this.machines.some((machine) => machine.isLeader);
   }
@@ -294,8 +315,7 @@ export class Simulation implements Observer {
     };
     const world = { ...all, ...copying, mayLose, mayDamage, mayMove, idOf };
     const incidents = new Incidents(world, this.plan.incidents);
-    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders])
-      client.start();
+    for (const client of this.#actors) client.start();
     this.#watchers.start();
     return incidents;
   }
@@ -306,8 +326,7 @@ export class Simulation implements Observer {
     incidents.end();
     this.#operator.stop();
     Object.assign(this.#weather, { lossPerMille: 0, duplicatePerMille: 0, delayPerMille: 0 });
-    for (const client of [...this.clients, ...this.#programs, ...this.#holders, ...this.#lockHolders])
-      client.stop();
+    for (const client of this.#actors) client.stop();
     // The operator must finish first. A change that continued while machines are dead for good would be the operator's
     // mistake.
     this.#loop.until("the operator has finished", calmMsMax, () => this.#operator.isIdle);
@@ -484,7 +503,8 @@ export class Simulation implements Observer {
       const own = `own/${client.name}`;
       await client.insist(() => ({ operation: "put", key: own, value: client.newValue() }));
       const written = [...this.#state.keys].filter(
-        (key) => ![programPrefix, timedPrefix, lockPrefix].some((prefix) => key.startsWith(prefix)),
+        (key) =>
+          ![programPrefix, timedPrefix, lockPrefix, guestPrefix].some((prefix) => key.startsWith(prefix)),
       );
       for (const key of [own, ...written].slice(0, reads))
         await client.insist(() => ({ operation: "get", key, value: undefined }));
@@ -554,6 +574,11 @@ export class Simulation implements Observer {
     // possible one.
     for (const { name, endedSessions } of this.clients)
       assert(endedSessions === 0, `the servers have forgotten ${endedSessions} sessions of ${name}`);
+    for (const { name, denial } of this.#hasUsersFirst ? this.clients : [])
+      assert(
+        denial === undefined,
+        `a user whose rights never change is never refused: ${name} got ${denial}`,
+      );
     const { problem } = this.#locks;
     if (problem !== undefined) assert(false, problem);
     checkHistory(this.history, (value) => this.#state.entryOf(value));

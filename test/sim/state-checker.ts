@@ -20,6 +20,7 @@ import {
 } from "../history/transaction-model.ts";
 import { type ModelRecord, Versions } from "../history/versions.ts";
 import { LifetimeChecker } from "./lifetime-checker.ts";
+import { PermissionChecker } from "./permission-checker.ts";
 
 /** The effect of one entry. It is the same wherever and whenever the entry is applied. */
 interface Applied {
@@ -50,6 +51,7 @@ export class StateChecker {
   /** All versions of all keys, in a simple model. */
   readonly versions: Versions;
   readonly lifetimes: LifetimeChecker;
+  readonly permissions = new PermissionChecker();
   /** The revisions whose deletions have the event `expired`. */
   readonly expiredRevisions = new Set<number>();
   /** The descriptions of states, by their last entry. */
@@ -219,6 +221,8 @@ export class StateChecker {
     if (!isDecided(found.status)) return;
     const command = decodeCommand(data);
     if (this.#isDuplicate(index, command, found)) return;
+    this.permissions.applied(index, command, result);
+    if (found.status === "ErrPermissionLost") return;
     const timed = this.lifetimes.applied(machine, command, result);
     if (timed !== undefined) return this.#commit(command, timed);
     const transaction = transactionOf(command);

@@ -2,6 +2,9 @@ import type { Command } from "../context.ts";
 import { jsonLine } from "../output.ts";
 import { changingCommand, showingCommand } from "./admin-command.ts";
 
+const openPeersWarning =
+  "kvraft: warning: a stranger can still connect as a member, and needs no user; set clusterKey or peerTls on all servers\n";
+
 const enable = changingCommand(
   {
     name: "auth enable",
@@ -15,7 +18,12 @@ const enable = changingCommand(
     ].join("\n"),
     examples: ["kvraft auth enable"],
   },
-  () => (client) => client.auth.enable(),
+  (_, { stderr }) =>
+    async (client) => {
+      const { checksPeers } = await client.auth.status();
+      await client.auth.enable();
+      if (checksPeers === false) stderr.write(openPeersWarning);
+    },
 );
 
 const disable = changingCommand(
@@ -39,9 +47,10 @@ const status = showingCommand(
     details: "This command needs no login.",
     examples: ["kvraft auth status", "kvraft auth status --user alice"],
   },
-  ({ settings }) =>
+  ({ settings }, { stderr }) =>
     async (client) => {
-      const { isEnabled, user } = await client.auth.status();
+      const { isEnabled, user, checksPeers } = await client.auth.status();
+      if (isEnabled && checksPeers === false) stderr.write(openPeersWarning);
       if (settings.format === "json") return jsonLine({ enabled: isEnabled, user: user ?? null });
       return `users are ${isEnabled ? "on" : "off"}; ${user === undefined ? "not logged in" : `logged in as ${user}`}\n`;
     },

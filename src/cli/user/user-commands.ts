@@ -17,7 +17,7 @@ const password = commandWithPassword("setPassword", {
   name: "user password",
   foreignNames: ["user passwd", "passwd"],
   summary: "Change the password of a user",
-  details: "All logins and tokens of the user end. Every user may change their own password.",
+  details: "All logins and tokens of the user end. Only an administrator may change a password.",
 });
 
 const remove = changingCommand(

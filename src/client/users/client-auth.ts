@@ -35,8 +35,8 @@ export class Auth {
 
   /** Tells whether users are on, and the user of this client. Needs no login. */
   async status(options: CallOptions = {}): Promise<AuthStatus> {
-    const { isEnabled, user } = await readUsers(this.#core, "ask whether users are on", options);
-    return { isEnabled, user };
+    const { isEnabled, user, checksPeers } = await readUsers(this.#core, "ask whether users are on", options);
+    return { isEnabled, user, checksPeers };
   }
 
   /**

@@ -25,8 +25,8 @@ export class Users {
   }
 
   /**
-   * Replaces a password, which ends all logins and tokens of the user. Every user may change their own password. This
-   * client then goes on with the new one.
+   * Replaces a password, which ends all logins and tokens of the user. A client that changes its own password goes on
+   * with the new one.
    */
   async setPassword(user: string, password: string | null, options: CallOptions = {}): Promise<void> {
     await this.#withHash("change the password", "set-password", user, password, options);

@@ -26,6 +26,8 @@ export class ConnectionLogin implements CallGate {
   /** Identifies the connection that is logged in: each connection has its own answer to the hello. */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
+  /** When the login began, if it has found no user because users were off. Otherwise infinite. */
+  #anonymousAtMs = Number.POSITIVE_INFINITY;
   /** The start times of the attempts that were repeated. An attempt is repeated only once. */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -38,7 +40,9 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    if (this.#loggedIn === this.#end.helloReply) return false;
+    // The user may exist by now. Other calls find this out by a refusal, but the request Users is never refused.
+    const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
+    if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
     void this.#logIn().then((failure) => {
       this.#isLoggingIn = false;
@@ -74,10 +78,12 @@ export class ConnectionLogin implements CallGate {
     if (!result.ok) return { ...result, wasSent: false };
     const reply = replyOf(result, { read: decodeGrant });
     const code = reply.kind === "answer" ? reply.status : reply.code;
-    if (reply.kind === "answer" && reply.status === "OK") this.#credentials.granted(reply.payload, nowMs);
+    const grant = reply.kind === "answer" && reply.status === "OK" ? reply.payload : undefined;
+    if (grant !== undefined) this.#credentials.granted(grant, nowMs);
     // A server from before version 0.5.0 does not understand the request, and needs no login.
     if (code === "OK" || code === "NoKeyValue") {
       this.#loggedIn = connection;
+      this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
     // The calls may get only a refusal. They would take any other reply for their own answer.

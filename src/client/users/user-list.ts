@@ -29,6 +29,11 @@ export interface AuthStatus {
   readonly isEnabled: boolean;
   /** The user as whom this client is logged in. */
   readonly user: string | undefined;
+  /**
+   * False if the answering server has neither `clusterKey` nor `peerTls`. Then a stranger can act as a member, and needs no
+   * user. While users are on, only administrators are told.
+   */
+  readonly checksPeers: boolean | undefined;
 }
 
 export interface UserList extends AuthStatus {
@@ -45,6 +50,7 @@ export function readUserList(payload: ByteReader): UserList {
     return {
       isEnabled: view.isEnabled === true,
       isComplete: view.isComplete === true,
+      checksPeers: typeof view.checksPeers === "boolean" ? view.checksPeers : undefined,
       user: printable(view.user) || undefined,
       users: view.users.map(({ name, roles, hasPassword }) => ({
         name: printable(name),

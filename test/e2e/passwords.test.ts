@@ -1,0 +1,36 @@
+import { afterAll, expect, test } from "bun:test";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { Cluster } from "./cluster.ts";
+import { cleanUp } from "./processes.ts";
+import { Terminal } from "./terminal.ts";
+
+afterAll(cleanUp);
+
+test("a typed password gets neither onto the screen, nor into the history or a log", async () => {
+  await using cluster = await Cluster.start({ count: 1 });
+  const client = cluster.client({ timeoutMs: 20_000 });
+  await client.users.add("root", "hidden é");
+  await client.users.grant("root", "admin");
+  await client.auth.enable();
+  const history = join(cluster.folder, "history");
+  const args = ["repl", "-e", cluster.address(0), "--user", "root", "--timeout", "20s"];
+  const terminal = new Terminal(args, cluster.folder, { KVRAFT_HISTFILE: history });
+  const dialogue = [
+    ["Password of root: ", "wrong\x15hidden éé\x7f\r"],
+    ["> ", "user add bob\r"],
+    ["New password of bob: ", "hidden\x03"],
+    ["> ", "user add bob\r"],
+    ["New password of bob: ", "hidden 2\r"],
+    ["Type it again: ", "hidden 2\r"],
+    ["OK", "exit\r"],
+  ] as const;
+  for (const [shown, keys] of dialogue) {
+    await terminal.see(shown);
+    terminal.press(keys);
+  }
+  expect(await terminal.ended()).toBe(0);
+  await client.auth.login("bob", "hidden 2");
+  for (const text of [terminal.shown, readFileSync(history, "utf8"), cluster.servers[0]!.log])
+    expect(text).not.toContain("hidden");
+}, 60_000);
