@@ -58,6 +58,9 @@ export function parseCommandLine<Command extends Syntax>(
     ...general,
     ...commands.flatMap(({ flags }) => flags),
   ]);
+  // This comes first, because other errors would print the word after the flag.
+  if (given.some(({ name }) => name === "password"))
+    throw usageError("There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD", undefined);
   const topic = positionals.length === 0 ? undefined : findTopic(positionals, commands);
   const command = topic === undefined || isGroup(topic) ? undefined : topic;
   const isHelp = given.some(({ name }) => name === "help");

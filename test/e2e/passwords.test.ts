@@ -8,7 +8,7 @@ import { Terminal } from "./terminal.ts";
 afterAll(cleanUp);
 
 test("a typed password gets neither onto the screen, nor into the history or a log", async () => {
-  await using cluster = await Cluster.start({ count: 1 });
+  await using cluster = await Cluster.start({ nodes: 1 });
   const client = cluster.client({ timeoutMs: 20_000 });
   await client.users.add("root", "hidden é");
   await client.users.grant("root", "admin");

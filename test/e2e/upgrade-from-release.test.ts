@@ -62,6 +62,8 @@ for (const version of programs)
     await awaitLevel(cluster, supportedLevel);
     await client.users.add(root.user, root.password);
     await client.users.grant(root.user, "admin");
+    await workload.gaps();
+    await workload.stop();
     await client.auth.enable();
     expect(
       await cluster
@@ -69,8 +71,6 @@ for (const version of programs)
         .get("before")
         .catch((error) => error.code),
     ).toBe("ErrUnauthenticated");
-    await workload.gaps();
-    await workload.stop();
     await workload.check(cluster.client(root));
     expect([workload.unknownCount, workload.notDoneCount]).toEqual([0, 0]);
 

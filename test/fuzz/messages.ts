@@ -5,6 +5,7 @@
  */
 
 import { replyOf } from "../../src/client/call-reply.ts";
+import { readUserList } from "../../src/client/users/user-list.ts";
 import { readNotice } from "../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { checkCommand, decodeCommand, encodeCommand, usersCommand } from "../../src/kv/command.ts";
@@ -400,6 +401,17 @@ const decoders: readonly Decoder[] = [
     (events) => encoded((writer) => encodeEventPage(writer, events)),
     (bytes) => decodeEventPage(new ByteReader(bytes)),
   ),
+  {
+    name: "list of users",
+    draw: (prng) => {
+      const odd = (value: unknown) => (prng.chance(1, 8) ? prng.pick([null, 1, "x", [], [null], {}]) : value);
+      const permissions = [{ access: "read", startHex: "61", endHex: prng.pick(["6100", "62", "7a", undefined]) }];
+      const view = { user: "a", users: [{ name: "a", roles: ["r"] }], roles: [{ name: "r", permissions }] };
+      return encoded((writer) => writer.text(JSON.stringify(view, (_, value) => odd(value))));
+    },
+    decode: (bytes) => readUserList(new ByteReader(bytes)),
+    again: undefined,
+  },
   {
     name: "notice to a watch",
     draw: randomNotice,
