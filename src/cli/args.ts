@@ -60,7 +60,10 @@ export function parseCommandLine<Command extends Syntax>(
   ]);
   // This comes first, because other errors would print the word after the flag.
   if (given.some(({ name }) => name === "password"))
-    throw usageError("There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD", undefined);
+    throw usageError(
+      "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
+      undefined,
+    );
   const topic = positionals.length === 0 ? undefined : findTopic(positionals, commands);
   const command = topic === undefined || isGroup(topic) ? undefined : topic;
   const isHelp = given.some(({ name }) => name === "help");

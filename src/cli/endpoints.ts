@@ -69,7 +69,10 @@ export async function resolveEndpoints(
 export function parseEndpointList(text: string, source: string): Address[] {
   const byText = new Map<string, Address>();
   if (text.includes("@"))
-    throw new KvraftError("USAGE", `Cannot use ${source}: an address takes no user; use --user and KVRAFT_PASSWORD`);
+    throw new KvraftError(
+      "USAGE",
+      `Cannot use ${source}: an address takes no user; use --user and KVRAFT_PASSWORD`,
+    );
   for (const part of splitServers(text)) {
     const address = parseAddress(part);
     if (address === undefined)

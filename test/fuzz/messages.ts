@@ -405,7 +405,9 @@ const decoders: readonly Decoder[] = [
     name: "list of users",
     draw: (prng) => {
       const odd = (value: unknown) => (prng.chance(1, 8) ? prng.pick([null, 1, "x", [], [null], {}]) : value);
-      const permissions = [{ access: "read", startHex: "61", endHex: prng.pick(["6100", "62", "7a", undefined]) }];
+      const permissions = [
+        { access: "read", startHex: "61", endHex: prng.pick(["6100", "62", "7a", undefined]) },
+      ];
       const view = { user: "a", users: [{ name: "a", roles: ["r"] }], roles: [{ name: "r", permissions }] };
       return encoded((writer) => writer.text(JSON.stringify(view, (_, value) => odd(value))));
     },

@@ -17,6 +17,9 @@ import { noStoreWork, SimWorkers } from "./sim-workers.ts";
 import type { Timeline } from "./timeline.ts";
 import type { Trace } from "./trace.ts";
 
+/** In a world with users, the members prove to each other that they have this key. */
+const clusterKey = Uint8Array.from({ length: 32 }, (_, at) => 64 + at);
+
 /** Called when a process has ended, either with a failure or because it was asked to end. */
 export type Ended = (machine: SimMachine, failure: KvraftError | undefined) => void;
 
@@ -201,7 +204,17 @@ export class SimMachine {
       };
       const join = this.joinVia;
       const { level } = this;
-      const server = KVServer.start(this.#config(), { env, log, level, ...(join && { join }) });
+      const config = {
+        ...this.#config(),
+        ...(this.#world.plan.guests ? { clusterKey: ["cluster.key"] } : {}),
+      };
+      const server = KVServer.start(config, {
+        env,
+        log,
+        level,
+        readFile: () => clusterKey,
+        ...(join && { join }),
+      });
       this.server = server;
       void server.stopped.then((failure) => this.#stopped(server, failure));
     } catch (error) {
