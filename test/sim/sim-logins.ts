@@ -1,6 +1,7 @@
 import type { LoginOptions } from "../../src/client/client-options.ts";
 import { ConnectionLogin } from "../../src/client/users/connection-login.ts";
 import { Credentials } from "../../src/client/users/credentials.ts";
+import { supportedLevel } from "../../src/kv/level.ts";
 import type { Address } from "../../src/lib/address.ts";
 import { ClientEnd, type ClientEndEnv } from "../../src/rpc/client-end.ts";
 import { makeHello, noId } from "../../src/rpc/hello.ts";
@@ -16,7 +17,13 @@ export function endsWithLogin(
   addresses: readonly Address[],
   login: LoginOptions,
 ): ClientEnd[] {
-  const hello = makeHello({ clusterId: noId, nodeId: noId, role: "client", purpose: "client" });
+  const hello = makeHello({
+    clusterId: noId,
+    nodeId: noId,
+    role: "client",
+    purpose: "client",
+    level: supportedLevel,
+  });
   const credentials = Credentials.of(login);
   return addresses.map((address) => {
     const end = new ClientEnd(env, address, hello);
