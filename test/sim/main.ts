@@ -79,7 +79,9 @@ function tell(report: Report): void {
   console.log("the last events:");
   for (const line of lastEvents) console.log(line);
   console.log(`seed ${plan.seed} failed: ${reason}\n${stack}`);
-  console.log(`again: make sim SEED=${plan.seed}   every event: TRACE=1   a smaller story: SHRINK=1`);
+  console.log(
+    `again: make sim ${plan.guests ? "SECURE=1 " : ""}SEED=${plan.seed}   every event: TRACE=1   a smaller story: SHRINK=1`,
+  );
 }
 
 async function tellShrunk(plan: Plan): Promise<void> {

@@ -19,6 +19,8 @@ export class SimUsers {
   active = 0;
   /** True once users were turned on. */
   isSetUp = false;
+  /** Whether the administrator sometimes turns users off and on again. */
+  readonly turnsOff: boolean;
   readonly #loop: EventLoop;
   readonly #prng: Prng;
   readonly #process: SimProcess;
@@ -33,6 +35,7 @@ export class SimUsers {
   constructor(world: Omit<GuestWorld, "repeat">, loop: EventLoop, guests: number, prng: Prng) {
     this.#loop = loop;
     this.#prng = prng;
+    this.turnsOff = prng.chance(1, 3);
     const clock = new SimProcess(world.timeline, { name: root.user });
     this.#process = clock;
     const env = { clock, net: world.net.of(clock, root.user), newName: () => `root/${++this.#number}` };
@@ -108,7 +111,7 @@ export class SimUsers {
     if (dice === 1) return [() => users.setPassword(guest.name, guest.password)];
     if (dice === 2) return [() => users.delete(guest.name), ...this.#add(guest)];
     if (dice === 3) return [() => roles.delete(role), () => roles.add(role)];
-    if (dice === 4) return [() => auth.disable(), () => auth.enable()];
+    if (dice === 4 && this.turnsOff) return [() => auth.disable(), () => auth.enable()];
     if (dice <= 6) return [() => users.revoke(guest.name, role)];
     if (dice <= 12) return [() => users.grant(guest.name, role)];
     if (this.#granted.length < prng.int(3, 8)) return [this.#grant()];

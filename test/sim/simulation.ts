@@ -570,11 +570,14 @@ export class Simulation implements Observer {
   }
 
   #checkHistory(): void {
+    // While users are off, a client is anonymous on a node that does not know its user. Its later login ends its session.
+    const keepUsers = this.#users === undefined || (this.#hasUsersFirst && !this.#users.turnsOff);
+    const steadyClients = keepUsers ? this.clients : [];
     // A session lives longer than any run, whatever the wall clocks do. And no session has a date before the first
     // possible one.
-    for (const { name, endedSessions } of this.clients)
+    for (const { name, endedSessions } of steadyClients)
       assert(endedSessions === 0, `the servers have forgotten ${endedSessions} sessions of ${name}`);
-    for (const { name, denial } of this.#hasUsersFirst ? this.clients : [])
+    for (const { name, denial } of steadyClients)
       assert(
         denial === undefined,
         `a user whose rights never change is never refused: ${name} got ${denial}`,

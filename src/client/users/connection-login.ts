@@ -28,7 +28,7 @@ export class ConnectionLogin implements CallGate {
   #isLoggingIn = false;
   /** When the login began, if it has found no user because users were off. Otherwise infinite. */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
-  /** The start times of the attempts that were repeated. An attempt is repeated only once. */
+  /** The start times of the attempts that were repeated. An attempt of a known user is repeated only once. */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
   constructor(end: ClientEnd, credentials: Credentials, clock: Clock) {
@@ -57,7 +57,9 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    if (this.#repeated.get(call) === call.startedAt) return false;
+    // A node that lags may find no user, while its leader demands one. Then the call must time out and try another node.
+    const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
+    if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
     return true;
   }
