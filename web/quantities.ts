@@ -1,6 +1,6 @@
-const whole = new Intl.NumberFormat("en");
-
-export const count = (value: number | undefined) => (value === undefined ? "–" : whole.format(value));
+/** Groups the digits in threes, as in 1,234. */
+export const count = (value: number | undefined) =>
+  value === undefined ? "–" : `${value}`.replace(/(?<!\..*)\B(?=(\d{3})+$)/g, ",");
 
 /** Rounds to two digits below 10, and to a whole number from 10 on. */
 export const rounded = (value: number) =>

@@ -126,7 +126,11 @@ spec:
             - {name: data, mountPath: /var/lib/kvraft}
             - {name: config, mountPath: /etc/kvraft, readOnly: true}
             - {name: secret, mountPath: /etc/kvraft-secret, readOnly: true}
+            - {name: temporary, mountPath: /tmp}
       volumes:
+        # A backup over HTTP is written to a temporary file first.
+        - name: temporary
+          emptyDir: {}
         - name: config
           configMap: {name: kvraft}
         - name: secret

@@ -40,8 +40,11 @@ export interface Context {
     clusterId?: string,
     options?: KVClientOptions,
   ): Promise<Client>;
-  /** Asks the person at the terminal a question, and returns the answer. Call this only when stdin is a terminal. */
-  ask(question: string): Promise<string>;
+  /**
+   * Asks the person at the terminal a question, and returns the answer. After Ctrl-C or Ctrl-D, returns `ifCancelled`,
+   * which is "" by default. Call this only when stdin is a terminal.
+   */
+  ask(question: string, ifCancelled?: string): Promise<string>;
   /** Like `ask`, but the terminal does not show the answer. Rejects with an Interruption after Ctrl-C. */
   askSecret(question: string): Promise<string>;
   /**

@@ -60,11 +60,11 @@ function onInterrupt(stop: (status: InterruptStatus) => void): () => void {
   return release;
 }
 
-/** Prints a question to stderr and returns the line that the user types, or "" if stdin closes first. */
-function ask(question: string): Promise<string> {
+/** Prints a question to stderr and returns the line that the user types, or `ifCancelled` if the input ends first. */
+function ask(question: string, ifCancelled = ""): Promise<string> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
   return new Promise((resolve) => {
-    terminal.once("close", () => resolve(""));
+    terminal.once("close", () => resolve(ifCancelled));
     terminal.question(question, (answer) => {
       resolve(answer);
       terminal.close();

@@ -46,3 +46,8 @@ test("each pod finds itself in the one configuration, under its name in DNS, wit
     expect(config.dataDir).toStartWith(`${container.volumeMounts[0].mountPath}/`);
   }
 });
+
+test("a pod can write to /tmp, which a backup over HTTP needs", () => {
+  const [container] = firstOf("StatefulSet").spec.template.spec.containers;
+  expect(container.volumeMounts).toContainEqual({ name: "temporary", mountPath: "/tmp" });
+});

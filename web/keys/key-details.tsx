@@ -77,7 +77,7 @@ export function KeyDetails({ name }: { name: string }) {
           </p>
         )}
       </section>
-      {data && <History name={name} current={data.version} />}
+      {!error && <History name={name} current={version ?? null} />}
       {edited && <KeyEditor name={name} version={edited} close={() => setEdited(undefined)} />}
     </div>
   );

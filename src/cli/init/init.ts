@@ -7,7 +7,7 @@ import { formatAddress } from "../../lib/address.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
-import { exitStatus } from "../exit-status.ts";
+import { exitStatus, Interruption } from "../exit-status.ts";
 import { NewFile } from "../new-file.ts";
 import { jsonLine } from "../output.ts";
 import { type Answers, configurationOf } from "./init-file.ts";
@@ -19,8 +19,8 @@ import {
   serversQuestion,
 } from "./init-questions.ts";
 
-/** A question is asked at most this many times, so that the command ends when the input has ended. */
-const attemptsMax = 3;
+/** Stands for Ctrl-C at a question. No typed line has this text. */
+const cancelled = "\n";
 
 export const initCommand: Command = {
   name: "init",
@@ -28,6 +28,7 @@ export const initCommand: Command = {
   usage: "[file]",
   argumentsMin: 0,
   argumentsMax: 1,
+  isShellOnly: true,
   flags: [
     { name: "servers", value: "HOST[:PORT],...", summary: "all servers of the cluster (default port: 5001)" },
     {
@@ -88,11 +89,13 @@ async function answerTo<Answer>(
   for (let attempt = 1; ; attempt++) {
     if (mayAsk) {
       context.stderr.write(attempt === 1 ? `${text}\n` : `The answer must be ${wanted}.\n`);
-      given = (await context.ask(proposal === undefined ? "> " : `[${proposal}] > `)).trim() || proposal;
+      const line = await context.ask(proposal === undefined ? "> " : `[${proposal}] > `, cancelled);
+      if (line === cancelled) throw new Interruption(exitStatus.interrupted);
+      given = line.trim() || proposal;
     }
     const answer = given === undefined ? undefined : question.parse(given);
     if (answer !== undefined) return answer;
-    if (!mayAsk || attempt === attemptsMax)
+    if (!mayAsk)
       throw usageError(`--${flag} is ${JSON.stringify(given) ?? "missing"}, must be ${wanted}`, initCommand);
   }
 }

@@ -32,7 +32,7 @@ export async function startExampleCluster() {
 /** For each page: its address, and an element that appears only when the page has its data. */
 export const consolePages = {
   cluster: ["#cluster", "td[data-column=Member]"],
-  keys: ["#keys?key=config/checkout", ".browser:has(a[aria-current=true]) td"],
+  keys: ["#keys?key=config/checkout", ".browser:has(a[aria-current=true]):has(pre) td"],
   watch: ["#watch", "[aria-label=Changes] .badge.good"],
   locks: ["#locks", "main:has([data-column=Holder]) progress"],
   users: ["#users", "[aria-label=Roles] :is(td, .empty)"],
