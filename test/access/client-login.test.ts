@@ -161,6 +161,16 @@ test(
 );
 
 test(
+  "a write that is refused again after a new login is known to have changed nothing",
+  withUsers(async ({ admin, as }) => {
+    const client = as(alice);
+    await client.put("shop/k", "v");
+    await admin.users.setPassword(alice.user, alice.password);
+    expect(await errorOf(client.put("other", "v"))).toMatchObject(noRight);
+  }),
+);
+
+test(
   "status and stale reads work without a leader",
   withUsers(async ({ world, admin, as, sleep }) => {
     await admin.put("shop/k", "v");

@@ -14,8 +14,10 @@ test("a typed password gets neither onto the screen, nor into the history or a l
   await client.users.grant("root", "admin");
   await client.auth.enable();
   const history = join(cluster.folder, "history");
-  const args = ["repl", "-e", cluster.address(0), "--user", "root", "--timeout", "20s"];
-  const terminal = new Terminal(args, cluster.folder, { KVRAFT_HISTFILE: history });
+  const flags = ["-e", cluster.address(0), "--timeout", "20s"];
+  const terminal = new Terminal(["repl", ...flags, "--user", "root"], cluster.folder, {
+    KVRAFT_HISTFILE: history,
+  });
   const dialogue = [
     ["Password of root: ", "wrong\x15hidden éé\x7f\r"],
     ["> ", "user add bob\r"],
@@ -30,7 +32,11 @@ test("a typed password gets neither onto the screen, nor into the history or a l
     terminal.press(keys);
   }
   expect(await terminal.ended()).toBe(0);
-  await client.auth.login("bob", "hidden 2");
-  for (const text of [terminal.shown, readFileSync(history, "utf8"), cluster.servers[0]!.log])
+  const single = new Terminal(["auth", "status", ...flags, "--user", "bob"], cluster.folder);
+  await single.see("Password of bob: ");
+  single.press("hidden 2\r");
+  await single.see("logged in as bob");
+  expect(await single.ended()).toBe(0);
+  for (const text of [terminal.shown, single.shown, readFileSync(history, "utf8"), cluster.servers[0]!.log])
     expect(text).not.toContain("hidden");
 }, 60_000);

@@ -1,10 +1,9 @@
+import { newClientEnd } from "../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../src/client/client-options.ts";
 import { ConnectionLogin } from "../../src/client/users/connection-login.ts";
 import { Credentials } from "../../src/client/users/credentials.ts";
-import { supportedLevel } from "../../src/kv/level.ts";
 import type { Address } from "../../src/lib/address.ts";
-import { ClientEnd, type ClientEndEnv } from "../../src/rpc/client-end.ts";
-import { makeHello, noId } from "../../src/rpc/hello.ts";
+import type { ClientEnd, ClientEndEnv } from "../../src/rpc/client-end.ts";
 
 /** The administrator of a world with users. */
 export const root = { user: "root", password: "secret of root" };
@@ -17,16 +16,9 @@ export function endsWithLogin(
   addresses: readonly Address[],
   login: LoginOptions,
 ): ClientEnd[] {
-  const hello = makeHello({
-    clusterId: noId,
-    nodeId: noId,
-    role: "client",
-    purpose: "client",
-    level: supportedLevel,
-  });
   const credentials = Credentials.of(login);
   return addresses.map((address) => {
-    const end = new ClientEnd(env, address, hello);
+    const end = newClientEnd(address, env);
     end.gate = credentials && new ConnectionLogin(end, credentials, env.clock);
     return end;
   });
