@@ -52,6 +52,7 @@ function largeLoad(kind: Kind): ClusterLoad {
 
 async function measure(cluster: Cluster, kind: Kind): Promise<Record<string, number>> {
   const size = megabytes[kind];
+  console.error(`A round of ${kind}s`);
   await awaitQuiet(cluster);
   const diskMs = kind === "put" ? await syncedWriteMs(cluster.folder, size * 1e6) : Number.NaN;
   const loopbackMs = await (kind === "put" ? roundTripMs(size * 1e6, 32) : roundTripMs(32, size * 1e6));
