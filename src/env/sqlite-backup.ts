@@ -382,7 +382,8 @@ function checkNoJournal(partPath: string): void {
  */
 function makePart(path: string): number | undefined {
   try {
-    return fs.openSync(path, "wx+");
+    // A backup holds all data and the hashes of the passwords, so only its owner may read it.
+    return fs.openSync(path, "wx+", 0o600);
   } catch (error) {
     if (codeOf(error) === "EEXIST") return undefined;
     throw error;

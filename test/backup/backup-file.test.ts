@@ -9,6 +9,7 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from "node:fs";
@@ -361,4 +362,10 @@ test("a broken link, a pipe and a folder are neither read nor replaced", () => {
   expect(() => check(at("link"))).toThrow("there is no such file");
   for (const name of ["pipe", "folder", "piped.part"])
     expect(() => check(at(name))).toThrow("it is not an ordinary file");
+});
+
+test("only its owner can read a backup, which holds the hashes of the passwords", () => {
+  const path = join(temporaryFolder(), "private.kvraft");
+  writeBackup(path, users);
+  expect(statSync(path).mode & 0o777).toBe(0o600);
 });
