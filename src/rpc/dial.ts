@@ -170,7 +170,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #sayHello(connection: Connection<Context>): void {
     const nonce = this.#net.credentials?.keys?.newNonce();
     const body = new ByteWriter(128);
-    encodeHello(body, { ...this.#hello, ...(nonce && { nonce }) });
+    encodeHello(body, { ...this.#hello, ...(nonce && { nonce, to: this.#name }) });
     this.#helloBytes = body.view();
     connection.queue(frameKind.hello, 0, this.#helloBytes);
     connection.flush();

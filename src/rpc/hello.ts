@@ -13,7 +13,7 @@
  *                | 6 the sender's boot: number varint, id 8 bytes; then its term varint and its last log index varint
  *                | 7 the sender's address for clients, host:port; absent when it is the same as 5
  *                | 8 the highest level that the sender supports, u16; absent for level 1
- *                | 9 a nonce, if the sender has a cluster key (key-proof.ts) | 10 the id of the node that the sender wants
+ *                | 9 a nonce, if the sender has a cluster key (key-proof.ts) | 10 with 9: the dialled address, host:port
  *
  * A boot is one start of a server's process. Its id is random.
  *
@@ -100,7 +100,7 @@ export interface Hello {
   readonly start?: ProcessStart;
   /** Random bytes that ask for a proof of the cluster key. */
   readonly nonce?: Bytes;
-  /** The id of the node that the sender wants to reach. It keeps a stranger from passing a proof on to another member. */
+  /** The `host:port` that the sender has dialled. It keeps a stranger at that address from passing a proof on to a member. */
   readonly to?: string;
 }
 

@@ -293,11 +293,14 @@ export class Listener<Context = unknown> {
 
   /** Tells a server that wants to join where peers connect. An empty address means this port. */
   #locate(connection: Connection<Context>): void {
-    const { roles, otherRoleAddress = "" } = this.#options;
+    const { roles, otherRoleAddress = "", security } = this.#options;
     const text = "it has asked for the port for members";
     this.#answer(
       connection,
-      { ...refuse("role", text), leader: roles.includes("peer") ? "" : otherRoleAddress },
+      {
+        ...refuse("role", text),
+        leader: roles.includes("peer") ? (security?.address ?? "") : otherRoleAddress,
+      },
       0,
     );
     this.#connections.get(connection)?.cancel();

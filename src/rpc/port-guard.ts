@@ -14,6 +14,8 @@ export interface PortSecurity {
   readonly tls?: { readonly files: ReloadableTls; readonly role: HelloRole } | undefined;
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
+  /** The `host:port` at which peers find this server. A proof of a key counts only in a dial to this address. */
+  readonly address?: string;
 }
 
 /** Checks the credentials of the connections of one listener, before the owner of the listener hears of them. */
@@ -32,8 +34,8 @@ export class PortGuard<Context> {
   }
 
   /** Returns why the connection lacks the credentials for this hello, or undefined. */
-  problemOf({ socket }: Connection<Context>, { role, nonce }: Hello): string | undefined {
-    const { tls, keys } = this.#security;
+  problemOf({ socket }: Connection<Context>, { role, nonce, to }: Hello): string | undefined {
+    const { tls, keys, address } = this.#security;
     if (tls?.role === role && socket.isEncrypted !== true)
       return role === "client"
         ? "this port uses TLS, and the client does not; give the client --cacert or the setting tls"
@@ -41,6 +43,8 @@ export class PortGuard<Context> {
     if (role === "client") return undefined;
     if (tls?.role === role && socket.certificate?.isForServers !== true)
       return 'the certificate is that of a client; a member needs one from "kvraft cert server"';
+    if (keys !== undefined && nonce !== undefined && to !== address)
+      return `the listening server is at ${address}, not at ${to}; with a clusterKey, list each server as it lists itself`;
     if ((keys === undefined) === (nonce === undefined)) return undefined;
     const side = keys === undefined ? "listening" : "dialling";
     return `the ${side} server has no cluster key, and the other has one; give all members the same clusterKey`;

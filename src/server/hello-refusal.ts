@@ -37,8 +37,6 @@ export function refusalOf(hello: Hello, replica: Replica | undefined): Greeting[
     return { code: "removed", text: `Node ${hello.nodeId} was removed from cluster ${own}` };
   if (hello.clusterId !== own || !replica.isWelcome(hello.nodeId))
     return { code: "node", text: `Node ${hello.nodeId} is not a member of cluster ${own}` };
-  if (hello.to !== undefined && hello.to !== replica.identity.nodeId)
-    return { code: "node", text: `This is node ${replica.identity.nodeId}, not ${hello.to}` };
   if (hello.start === undefined)
     return { code: "version", text: "A member says when its process was started; upgrade it" };
   const { level } = replica.machine;

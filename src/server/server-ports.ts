@@ -148,7 +148,10 @@ export class ServerPorts {
     const { limits } = config;
     const options: ListenerOptions = {
       ...{ host, port, ...roles, connectionsMax },
-      security: this.#options.security.ofPort(roles.roles),
+      security: {
+        ...this.#options.security.ofPort(roles.roles),
+        address: formatAddress(peerAddressOf(config.servers[config.me]!)),
+      },
       clientConnectionsMax: () => this.#clientsMax,
       outputBytesMax: limits.clientOutputBytes,
       clientBytesMax: limits.clientBytes,

@@ -1,9 +1,8 @@
 /** Goal: with a cluster key, a stranger can neither dial a member nor answer as one, whatever it has recorded. */
 import { expect, test } from "bun:test";
 import { HmacKey } from "../../src/env/hmac-key.ts";
-import type { Socket, SocketHandler } from "../../src/env/net.ts";
+import type { Dialer, Socket, SocketHandler } from "../../src/env/net.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
-import { readIdentity } from "../../src/replica/folder/identity.ts";
 import { Connection } from "../../src/rpc/connection.ts";
 import { withCredentials } from "../../src/rpc/dial-credentials.ts";
 import { type FrameKind, frameKind } from "../../src/rpc/frame.ts";
@@ -39,13 +38,20 @@ function logs(machine: Machine, text: string): Promise<void> {
   );
 }
 
-/** Dials as a peer, and returns why that fails, or "accepted". */
-async function dial(world: World, port: number, secret: string | undefined, purpose: HelloPurpose = "form") {
+/** Dials the port `wanted` as a peer, on a network that leads to `port`. Returns why that fails, or "accepted". */
+async function dial(
+  world: World,
+  port: number,
+  secret: string | undefined,
+  purpose: HelloPurpose = "form",
+  wanted = 7001,
+) {
   const newNonce = () => Uint8Array.from({ length: 16 }, () => world.prng.u32());
   const keys = secret === undefined ? undefined : { all: [new HmacKey(toUtf8(secret))], newNonce };
-  const env = { clock: world.clock, net: withCredentials(world.net, { keys }) };
+  const net: Dialer = { connect: (host, _, ...rest) => world.net.connect(host, port, ...rest) };
+  const env = { clock: world.clock, net: withCredentials(net, { keys }) };
   const hello = makeHello({ clusterId: noId, nodeId: "00000000000000aa", role: "peer", purpose });
-  const result = await world.wait(tryConnect(env, { host: "sim", port }, hello, 1000));
+  const result = await world.wait(tryConnect(env, { host: "sim", port: wanted }, hello, 1000));
   return result.ok ? "accepted" : result.text;
 }
 
@@ -177,7 +183,7 @@ test("a stranger at a dead member's address cannot pass a dial on, nor tell the 
   dead.crash("kept");
   const [codeAt, removed] = [4, 7];
   relay(world, 7003, 7002, withByte(frameKind.helloReply, codeAt, removed));
-  const text = `, not ${readIdentity(dead.disk, "data")!.nodeId}`;
+  const text = "is at sim:7002, not at sim:7003";
   await logs(second, text);
   await logs(first, text);
   await world.wait(world.client().put("a", "1"));
@@ -228,4 +234,43 @@ test("a missing or short key keeps a server from starting, and a running server 
   machine.files.delete("old");
   await logs(machine, "clusterKey stays as it was");
   expect(await dial(machine.world, 7001, secrets.old)).toBe("accepted");
+});
+
+test("a stranger at a dead member's address cannot place itself between two living members", async () => {
+  const world = await startWorld(3);
+  const [first, second, dead] = world.machines as [Machine, Machine, Machine];
+  await world.run(500);
+  dead.crash("kept");
+  const pairs = relay(world, 7003, 7002);
+  // While the second member restarts, the first one takes any address at which that member answers.
+  for (let round = 0; round < 5; round++) {
+    second.crash("kept");
+    await world.run(300 + 70 * round);
+    start(second, "old");
+    first.crash("kept");
+    start(first, "old");
+    await world.run(500);
+  }
+  const seen = pairs.flatMap(({ fromListener }) => fromListener.seen);
+  expect(seen.length).toBeGreaterThan(0);
+  expect(seen.filter(([kind]) => kind !== frameKind.helloReply).length).toBe(0);
+  expect(seen.filter(([, number]) => number === method.proof).length).toBe(0);
+});
+
+test("a stranger that is dialled for a join or a formation cannot use the proof at a member", async () => {
+  const world = await startWorld(1);
+  relay(world, 9000, 7001);
+  for (const purpose of ["join", "form"] as const)
+    expect(await dial(world, 9000, secrets.old, purpose, 9000)).toContain("is at sim:7001, not at sim:9000");
+});
+
+test("a server joins through another address of a member, and shows its proof only at the listed one", async () => {
+  const world = await startWorld(1);
+  const [alias, joiner] = [world.add(), world.add()];
+  const pairs = relay(world, alias.address.port, 7001);
+  start(joiner, "old", alias);
+  await logs(joiner, "this server is a learner");
+  expect(pairs.flatMap(({ fromDialler }) => fromDialler.seen.map(([, number]) => number))).not.toContain(
+    method.proof,
+  );
 });

@@ -206,7 +206,7 @@ export class Peer {
       ...(start && { start }),
       ...(level > 1 && { level }),
     };
-    const hello = makeHello({ clusterId, nodeId, role: "peer", purpose, to: this.#nodeId, ...fields });
+    const hello = makeHello({ clusterId, nodeId, role: "peer", purpose, ...fields });
     return new ClientEnd(env, address, hello, {
       keepConnected: { chance },
       onFrame: (frame) => {
