@@ -100,7 +100,7 @@ export interface Hello {
   readonly start?: ProcessStart;
   /** Random bytes that ask for a proof of the cluster key. */
   readonly nonce?: Bytes;
-  /** The `host:port` that the sender has dialled. It keeps a stranger at that address from passing a proof on to a member. */
+  /** The `host:port` that the sender has dialled. It keeps a stranger there from passing a proof on to a member. */
   readonly to?: string;
 }
 

@@ -23,6 +23,8 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
 
 /** The node repeats a change of its own if the outcome is not known after this many ms. */
 const proposalMs = 2000;
+/** Changes of users cause at most one flush in this many ms, so that a script does not make a file for each change. */
+const flushEveryMs = 1000;
 
 /** Connects a node's logins and audit log. Proposes the changes that no user asks for: signing keys, and a reset. */
 export class NodeUsers {
@@ -34,6 +36,7 @@ export class NodeUsers {
   readonly #checks: PasswordChecks;
   #mark: ResetMark | undefined;
   #isProposing = false;
+  #flushed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
   #owesWarning: boolean;
 
   constructor(options: NodeUsersOptions, replica: Replica, service: KvService, replies: Replies) {
@@ -67,6 +70,7 @@ export class NodeUsers {
     if (byName.size === 0) return;
     this.#service.gate.wallMs = time.wallMs;
     this.strangers.sweep(this.#options.eachClient);
+    if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;
     if (isKeyDue && driver.isReady && !this.#isProposing) this.#addSigningKey();
@@ -88,6 +92,18 @@ export class NodeUsers {
 
   stop(): void {
     this.#checks.stop();
+  }
+
+  /**
+   * The commit index on disk may lag. Without a flush, a node that restarts after a crash and finds no leader would serve
+   * stale reads and backups under older permissions, or with users off.
+   */
+  #flushChanges(revision: number): void {
+    const atMs = this.#options.env.clock.monotonicMs();
+    if (revision === this.#flushed.revision || atMs - this.#flushed.atMs < flushEveryMs) return;
+    this.#flushed = { revision, atMs };
+    const { driver } = this.#replica;
+    driver.sealUpTo(driver.applied.index);
   }
 
   #addSigningKey(): void {

@@ -5,8 +5,9 @@ import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { mayVisit, type PageLimits } from "../page-writer.ts";
 import { pageEnd, type RangeRead, rangeReadBytes, recordRow } from "../range-read.ts";
 import type { State } from "../state.ts";
+import { onlyLeaseIn } from "../users/permissions.ts";
 import { encodeListedLease } from "./lease-read.ts";
-import { attachedKeyIn, leaseIdIn } from "./lease-rows.ts";
+import { attachedKeyIn, leaseIdBytes, leaseIdIn } from "./lease-rows.ts";
 
 /**
  * Writes one page of leases, or of their keys, as lease-read.ts describes it. `leaseMs` is the current time on the
@@ -20,6 +21,11 @@ export function writeLeasePage(
   leaseMs: number,
 ): void {
   const { start, end } = read.keys as KeyRange;
+  const only = read.reads === "lease-keys" ? onlyLeaseIn({ start, end }) : undefined;
+  if (only !== undefined) {
+    output.varint(revision);
+    return writeKeysOfLease(output, leases.keysOf(only), read, limits);
+  }
   const prefix = read.reads === "leases" ? leasePrefix : attachedPrefix;
   const last = end === undefined ? Uint8Array.of(prefix + 1) : concatBytes([Uint8Array.of(prefix), end]);
   const startLength = output.length;
@@ -44,6 +50,37 @@ export function writeLeasePage(
   } finally {
     iterator.close();
   }
+  endPage(output, count, next);
+}
+
+/**
+ * Writes a page of the sorted `keys` of one lease. The store would also visit the rows of keys that have left the lease.
+ * The end of a page would then reveal their names, and the reader needs no permission for those keys.
+ */
+function writeKeysOfLease(
+  output: ByteWriter,
+  keys: readonly Bytes[],
+  read: RangeRead,
+  { bytesMax }: PageLimits,
+): void {
+  const { start, end } = read.keys as KeyRange;
+  const id = start.subarray(0, leaseIdBytes);
+  const startLength = output.length;
+  let count = 0;
+  for (const key of keys) {
+    const place = concatBytes([id, key]);
+    if (compareBytes(place, start) < 0) continue;
+    if (end !== undefined && compareBytes(place, end) >= 0) break;
+    if (count > 0 && output.length - startLength >= bytesMax)
+      return endPage(output, count, rangeReadBytes({ ...read, keys: { start: place, end } }));
+    count++;
+    output.u8(recordRow);
+    output.bytes(key);
+  }
+  endPage(output, count, undefined);
+}
+
+function endPage(output: ByteWriter, count: number, next: Bytes | undefined): void {
   output.u8(pageEnd);
   output.varint(count);
   output.u8(next === undefined ? 0 : 1);

@@ -157,7 +157,7 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
 }
 
 /** Takes the range of a read about leases. Returns the lease's id if the range cannot contain any other lease. */
-function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
+export function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
   if (start.length < leaseIdBytes) return undefined;
   const id = Uint8Array.from(start.subarray(0, leaseIdBytes));
   const after = rangeOfPrefix(id).end;

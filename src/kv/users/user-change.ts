@@ -12,7 +12,7 @@
  * Example, the role "r" may read the keys that begin with "a": 09 01 72 01 01 61 01 01 62.
  */
 import { unreachable } from "../../lib/assert.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
@@ -82,18 +82,18 @@ export function decodeUserChange(reader: ByteReader): UserChange {
       return { type };
     case "add-user":
     case "set-password":
-      return { type, user: reader.text(nameBytesMax), hash: decodeHash(reader) };
+      return { type, user: decodeName(reader), hash: decodeHash(reader) };
     case "delete-user":
-      return { type, user: reader.text(nameBytesMax) };
+      return { type, user: decodeName(reader) };
     case "grant-role":
     case "revoke-role":
-      return { type, user: reader.text(nameBytesMax), role: reader.text(nameBytesMax) };
+      return { type, user: decodeName(reader), role: decodeName(reader) };
     case "add-role":
     case "delete-role":
-      return { type, role: reader.text(nameBytesMax) };
+      return { type, role: decodeName(reader) };
     case "grant-permission":
     case "revoke-permission":
-      return { type, role: reader.text(nameBytesMax), ...decodePermission(reader) };
+      return { type, role: decodeName(reader), ...decodePermission(reader) };
     case "add-signing-key":
       return { type, secret: reader.raw(secretBytes) };
     case "reset":
@@ -101,6 +101,13 @@ export function decodeUserChange(reader: ByteReader): UserChange {
     default:
       return unreachable(type);
   }
+}
+
+/** A lenient decoder would replace each invalid byte by three bytes, and the stored name could exceed its limit. */
+function decodeName(reader: ByteReader): string {
+  const name = fromUtf8Strict(reader.bytes(nameBytesMax));
+  if (name === undefined) throw new DecodeError("the name of a user or role is not valid UTF-8");
+  return name;
 }
 
 export function encodePermission(writer: ByteWriter, { access, range }: Permission): void {
