@@ -62,6 +62,7 @@ export class LifetimeChecker {
     machine: StateMachine,
     command: Command,
     result: Result,
+    usersAreOn: boolean,
   ): Map<string, ModelRecord | undefined> | undefined {
     const model = this.#model;
     const before = levelOf(command) === leaseLevel ? new Map(model.records) : undefined;
@@ -72,7 +73,7 @@ export class LifetimeChecker {
     if (command.type === "put") model.put(fromUtf8(command.key), new Uint8Array(command.value));
     else if (command.type === "delete") model.delete(fromUtf8(command.key));
     else if (command.type === "transaction") this.#run(command.transaction, result);
-    else if (command.type === "renew") this.#renew(command, result);
+    else if (command.type === "renew") this.#renew(command, result, usersAreOn);
     else if (command.type === "expire") this.#expire(machine, command, result);
     if (before === undefined) return undefined;
     assert(
@@ -115,13 +116,14 @@ export class LifetimeChecker {
       );
   }
 
-  #renew({ renewals }: RenewCommand, { payload }: Result): void {
+  #renew({ renewals }: RenewCommand, { payload }: Result, usersAreOn: boolean): void {
     const { leases, clockMs } = this.#model;
     const told = renewedIn(payload);
-    for (const { ids } of renewals)
+    for (const { principal, ids } of renewals)
       for (const reader = new ByteReader(ids); reader.remaining > 0; ) {
         const id = reader.id();
-        const ttlMs = leases.get(id)?.ttlMs ?? 0;
+        // A renewal without a user can be under way while users are turned on. It must renew nothing.
+        const ttlMs = usersAreOn && principal === 0 ? 0 : (leases.get(id)?.ttlMs ?? 0);
         assert(told.shift() === ttlMs, "a renewal succeeds if and only if the lease exists");
         this.counts[ttlMs === 0 ? "lateRenewals" : "renewals"]++;
         if (ttlMs === 0) continue;

@@ -55,6 +55,10 @@ export class PermissionChecker {
     return this.#versions.length - 1;
   }
 
+  get usersAreOn(): boolean {
+    return this.#versions.at(-1)!.isEnabled;
+  }
+
   /** Call this once for each command that has a result. */
   applied(index: number, command: Command, { status, revision }: Result): void {
     const guest = this.sessions.get(command.session?.name ?? "");
