@@ -81,7 +81,12 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   #failed(error: unknown): KvraftError {
-    const text = `Cannot write ${JSON.stringify(this.#path)}: ${messageOf(error)}`;
+    const folder = dirname(this.#path);
+    const isFolderMissing = codeOf(error) === "ENOENT" && !fs.existsSync(folder);
+    const reason = isFolderMissing
+      ? `there is no folder ${JSON.stringify(folder)}; make it first`
+      : messageOf(error);
+    const text = `Cannot write ${JSON.stringify(this.#path)}: ${reason}`;
     return new KvraftError(codeOf(error) === "ENOSPC" ? "NO_SPACE" : "IO_ERROR", text, { cause: error });
   }
 }

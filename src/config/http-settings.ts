@@ -1,4 +1,4 @@
-import { type Address, canonicalHost, isHost } from "../lib/address.ts";
+import { type Address, canonicalHost, formatAddress, isAnyHost, isHost, placeOf } from "../lib/address.ts";
 import { readBoolean, readListen, readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
@@ -16,12 +16,19 @@ export interface HttpSettings {
 /** With fewer connections, there would not be room for a request, an event stream and a health check together. */
 export const httpConnectionsMin = 8;
 
-/** Reads the key `http`. Returns undefined if the server has no HTTP port, or a setting is wrong. */
-export function readHttp(file: Mapping): HttpSettings | undefined {
+/**
+ * Reads the key `http`. Returns undefined if the server has no HTTP port, or a setting is wrong. `taken` are the addresses
+ * on which the server listens for its native protocol.
+ */
+export function readHttp(file: Mapping, taken: readonly Address[]): HttpSettings | undefined {
   const from = file.mapping("http");
   const keys = ["listen", "allowWrites", "hosts", "connections"];
   from.allowOnly(keys, { port: "listen" });
-  const listen = readListen(from, "listen");
+  const listen = readListen(from, "listen", "127.0.0.1:8001");
+  if (listen !== undefined && taken.some((address) => overlaps(address, listen))) {
+    const wanted = "a port that this server does not use for clients or members";
+    from.problems.add(from.lineOf("listen"), "http.listen", formatAddress(listen), wanted);
+  }
   const allowWrites = readBoolean(from, "allowWrites", false);
   const hosts = from.has("hosts") ? readHosts(from) : [];
   const connections = readWhole(from, "connections", { min: httpConnectionsMin, max: 16_384 }, 2048);
@@ -29,6 +36,10 @@ export function readHttp(file: Mapping): HttpSettings | undefined {
     from.problems.add(from.lineOf("listen"), "http.listen", "nothing", "HOST:PORT, such as 127.0.0.1:8001");
   if (listen === undefined || allowWrites === undefined || connections === undefined) return undefined;
   return { listen, allowWrites, hosts, connections };
+}
+
+function overlaps(a: Address, b: Address): boolean {
+  return placeOf(a) === placeOf(b) || (a.port === b.port && (isAnyHost(a.host) || isAnyHost(b.host)));
 }
 
 function readHosts(from: Mapping): string[] {

@@ -114,9 +114,13 @@ export function readHost(from: Mapping, key: string): string | undefined {
 }
 
 /** Reads an address to listen on, with a port. The setting is optional: returns undefined if absent. */
-export function readListen(from: Mapping, key: string): Address | undefined {
+export function readListen(
+  from: Mapping,
+  key: string,
+  example = '0.0.0.0:5001 or "[::]:5001"',
+): Address | undefined {
   if (from.get(key) === undefined) return undefined;
-  return read(from, key, 'HOST:PORT, such as 0.0.0.0:5001 or "[::]:5001"', undefined, ({ scalar }) =>
+  return read(from, key, `HOST:PORT, such as ${example}`, undefined, ({ scalar }) =>
     typeof scalar === "string" ? parseAddress(scalar) : undefined,
   );
 }

@@ -44,8 +44,11 @@ export function parseServerConfig(
   const { servers, count } = readServers(file);
   const me = readOwnPlace(file, { servers, count }, given.hostName);
   const listen = readListen(file, "listen");
-  const peerListen = readPeerListen(file, servers?.[me ?? -1]);
-  const http = readHttp(file);
+  const listed = servers?.[me ?? -1];
+  const peerListen = readPeerListen(file, listed);
+  const peerAddress = listed?.peerPort === undefined ? undefined : peerAddressOf(listed);
+  const taken = [listen ?? listed, peerListen ?? peerAddress].filter((address) => address !== undefined);
+  const http = readHttp(file, taken);
   const dataDir = readPath(file, "dataDir", defaultDataDir(me ?? 0));
   const auditLog = readPath(file, "auditLog", "none");
   const timings = readTimings(file.mapping("timings"));

@@ -83,6 +83,9 @@ export function endFrame(output: ByteWriter, start: number): void {
   output.setU32(start + 4, crc32Between(output.memory, start + 8, output.length, crcSeed(length)));
 }
 
+/** The letters "HTTP", read as the length of a frame. */
+const httpAnswerStart = 0x50545448;
+
 /**
  * Cuts a stream of bytes into frames. Pass a chunk to `feed`, then call `next` until it returns undefined.
  *
@@ -163,7 +166,10 @@ export class FrameParser {
   #totalBytes(bytes: Bytes, start: number): number | undefined {
     const length = readU32(bytes, start);
     if (length <= this.bodyBytesMax) return frameHeaderBytes + length;
-    this.error = `a frame claims ${length} bytes, at most ${this.bodyBytesMax} are allowed`;
+    this.error =
+      length === httpAnswerStart
+        ? "this port speaks HTTP; use the server's native port, such as 5001"
+        : `a frame claims ${length} bytes, at most ${this.bodyBytesMax} are allowed`;
     return undefined;
   }
 

@@ -27,7 +27,7 @@ export interface FormationOptions {
   readonly level: number;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
-  /** Logs which servers are holding up the cluster's formation, and why. Called only when the text changes. */
+  /** Logs which servers are holding up the cluster's formation, and why. */
   readonly log: (line: string) => void;
   /**
    * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Called
@@ -40,6 +40,10 @@ export interface FormationOptions {
 const askEveryMs = 200;
 /** The timeout of one formation request to another server, in ms. */
 const askTimeoutMs = 1000;
+/** The log says why a server is out of reach only after this many milliseconds, because servers never start together. */
+const explainAfterMs = 5000;
+/** The log repeats that reason after this many milliseconds. */
+const explainEveryMs = 60_000;
 /** How many digits of a checksum are shown in a message. */
 const checksumDigitsShown = 12;
 
@@ -70,6 +74,8 @@ export class Formation {
   #waitingFor = "";
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
+  /** For each server that is out of reach, by its index: the monotonic time at which the log gives the reason. */
+  readonly #explainAtMs = new Map<number, number>();
 
   constructor(options: FormationOptions) {
     this.#options = options;
@@ -163,6 +169,8 @@ export class Formation {
     const result = await end.call(method.form, (body) => encodeFormRequest(body, request), askTimeoutMs);
     if (!result.ok && result.reason === "refused") this.#refusedDials.set(place, result.text);
     else this.#refusedDials.delete(place);
+    if (result.ok || result.reason === "refused") this.#explainAtMs.delete(place);
+    else this.#explain(place, result.text);
     if (!result.ok) return undefined;
     try {
       const reply = decodeFormReply(new ByteReader(result.body));
@@ -173,6 +181,17 @@ export class Formation {
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return undefined;
+    }
+  }
+
+  /** Logs why a server stays out of reach, so that a wrong host name or a firewall does not look like a late start. */
+  #explain(place: number, reason: string): void {
+    const nowMs = this.#options.env.clock.monotonicMs();
+    const dueMs = this.#explainAtMs.get(place);
+    if (dueMs === undefined) this.#explainAtMs.set(place, nowMs + explainAfterMs);
+    else if (nowMs >= dueMs && !this.#isOver) {
+      this.#explainAtMs.set(place, nowMs + explainEveryMs);
+      this.#options.log(`A new cluster needs all of its servers. ${reason}`);
     }
   }
 

@@ -263,6 +263,17 @@ describe("server --check-config", () => {
     expect(err).toStartWith("kvraft: warning: n.yml:2: servers: found 4; wanted an odd number");
   });
 
+  test.each(["clusterKey: no-such-file", "tls: {cert: no-such-file, key: no-such-file}"])(
+    "does not say OK to %s",
+    async (setting) => {
+      const world = new World();
+      world.files.set("n.yml", toUtf8(`me: 0\nservers: [{ip: h, port: 1}]\n${setting}\n`));
+      const { status, out, err } = await world.run("server", "--check-config", "n.yml");
+      expect([status, out]).toEqual([2, ""]);
+      expect(err).toContain('"no-such-file": there is no such file');
+    },
+  );
+
   test("prints each problem on its own line, with status 2", async () => {
     const world = new World();
     world.files.set("n.yml", toUtf8(`me: 7\nservers:\n${three}logLevel: loud\n`));

@@ -82,3 +82,10 @@ test("with me: hostname, exactly one server must match the host name", async () 
   expect(() => placeOn("db1")).toThrow('found 2 servers for the host name "db1"');
   for (const name of ["db", "db1.north", ""]) expect(() => placeOn(name)).toThrow("found 0 servers");
 });
+
+test("init names a folder that does not exist", async () => {
+  const folder = join(temporaryFolder(), "missing");
+  const { status, err } = await new World().run("init", join(folder, "n.yml"), "--servers", "a", "--me", "a");
+  expect(status).toBe(2);
+  expect(err).toContain(`there is no folder "${folder}"`);
+});

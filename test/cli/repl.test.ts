@@ -73,6 +73,7 @@ describe("commands from a pipe", () => {
         "Unknown flag -e; write -- before a key or value that starts with -\nUsage: get <key>... | --prefix P",
       ],
       ['put a "b', 'Cannot read the line: the quote " is not closed'],
+      ["kvraft get a", 'At the prompt, write the command without "kvraft"'],
       ["gte a", 'Unknown command "gte"; did you mean "get"?'],
       ["keys", 'Unknown command "keys"; did you mean "list"?'],
       ["frobnicate", 'Unknown command "frobnicate"; help lists the commands'],

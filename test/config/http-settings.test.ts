@@ -21,6 +21,9 @@ test("there is no HTTP port by default, and variables can set each of its keys",
 
 test.each([
   ["{allowWrites: true}", "http.listen: found nothing"],
+  ["{listen: 80}", "such as 127.0.0.1:8001"],
+  ["{listen: 'a:1'}", "a port that this server does not use"],
+  ["{listen: '0.0.0.0:1'}", "a port that this server does not use"],
   ["{port: 80}", "did you mean listen?"],
   ["{listen: 'a:80', allowWrites: no}", "true or false"],
   ["{listen: 'a:80', hosts: ['db:80']}", "without a port"],

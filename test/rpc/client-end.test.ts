@@ -168,7 +168,7 @@ test("a server with another protocol is unreachable, and the error names its add
   const { address, stop } = rawServer(toUtf8("HTTP/1.1 400 Bad Request\r\n\r\n"));
   const result = await endTo(address).call(method.get, text("x"), 2000);
   expect(shown(result)).toStartWith(
-    `unreachable wasSent=false: Cannot reach 127.0.0.1:${address.port}: it closed the connection before it answered the hello: a frame claims`,
+    `unreachable wasSent=false: Cannot reach 127.0.0.1:${address.port}: it closed the connection before it answered the hello: this port speaks HTTP`,
   );
   stop();
 });

@@ -16,6 +16,21 @@ function clusterIds(world: World): Set<string> {
   return new Set(world.machines.map((machine) => identityOf(machine)!.clusterId));
 }
 
+test("a server that waits for long logs why it cannot reach the missing one, once in a minute", async () => {
+  const world = new World(2);
+  const reasons = () => world.machines[0]!.lines.filter((line) => line.includes("Cannot reach sim:7002: "));
+  world.machines[0]!.start();
+  for (const [waitMs, count] of [
+    [3000, 0],
+    [20_000, 1],
+    [60_000, 2],
+  ] as const) {
+    await world.run(waitMs);
+    expect(reasons()).toHaveLength(count);
+  }
+  await world.stop();
+});
+
 test("a cluster forms when all servers are there, and not before", async () => {
   const world = new World(3);
   world.machines[0]!.start();

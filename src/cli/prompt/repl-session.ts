@@ -162,6 +162,8 @@ export class ReplSession {
   }
 
   async #runWords(words: readonly string[], terminal: PromptTerminal | undefined): Promise<number | "leave"> {
+    if (words[0] === "kvraft")
+      throw new KvraftError("USAGE", 'At the prompt, write the command without "kvraft"');
     const parsed = parseCommandLine(words, this.#known, promptFlags);
     if (parsed.kind === "help" && parsed.topic !== undefined) return this.#help(parsed.topic);
     if (parsed.kind !== "call") return this.#help(undefined);

@@ -68,7 +68,9 @@ export const serverCommand: Command = {
     const join = joinOf(call);
     if (!call.flags.has("check-config"))
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
-    checkJoin(join, await readServerConfig(context, source));
+    const config = await readServerConfig(context, source);
+    checkJoin(join, config);
+    await checkCredentials(context, config);
     printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
   },
@@ -100,6 +102,16 @@ function joinOf(call: Call): Address | undefined {
 function checkJoin(join: Address | undefined, { servers, me }: ServerConfig): void {
   if (join !== undefined && placeOf(servers[me]!) === placeOf(join))
     throw usageError(`--join is ${formatAddress(join)}, which is this server's own address`, serverCommand);
+}
+
+/** Reads the certificates and keys as a start does. Throws a KvraftError (CONFIG) if one cannot be used. */
+async function checkCredentials(context: Context, config: ServerConfig): Promise<void> {
+  if ((config.tls ?? config.peerTls ?? config.clusterKey) === undefined) return;
+  const { realEnv } = await import("../../env/real-env.ts");
+  const { ServerSecurity } = await import("../../server/security/server-security.ts");
+  new ServerSecurity(realEnv(), config, (_, line) =>
+    context.stderr.write(`kvraft: warning: ${line}\n`),
+  ).stop();
 }
 
 interface RunOptions {

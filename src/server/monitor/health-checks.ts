@@ -42,7 +42,7 @@ function leaderProblemOf({ raft, driver }: Replica): string {
 }
 
 function ageProblemOf({ freshness: { ageMs } }: Replica, { electionMaxMs }: Timings): string {
-  if (ageMs === "unknown") return "This node has not caught up with a leader since its start";
+  if (ageMs === "unknown") return "This node has not caught up with a leader yet";
   if (ageMs <= Math.max(ageMsMax, 2 * electionMaxMs)) return "";
   return `The data of this node may be ${Math.round(ageMs)} ms out of date`;
 }
