@@ -25,6 +25,8 @@ export interface AtSequence {
 
 export interface StoreIteratorOptions {
   readonly showsDeletions?: boolean;
+  /** The iterator may leave out the keys outside of [start, end). */
+  readonly range?: { readonly start: Bytes; readonly end: Bytes };
   /** Recycles buffers to speed up long scans. The returned keys and values become invalid when the iterator is closed. */
   readonly reusesMemory?: boolean;
 }

@@ -289,7 +289,7 @@ export class LevelDB {
     this.#checkOpen();
     const sequence = this.#sequenceOf(options);
     const view = viewOf(options)?.share() ?? this.#takeView();
-    const range = sequence < view.sequence ? this.#retention.versioned : undefined;
+    const range = sequence < view.sequence ? this.#retention.versioned : options?.range;
     const { showsDeletions = false, reusesMemory = false, fillCache = false } = options ?? {};
     const what = { sequence, range, showsDeletions, reusesMemory, fillCache };
     const iterator = new MergingIterator(view, what, (closed) => this.#readers.delete(closed));

@@ -107,6 +107,8 @@ export interface ReadOptions {
 }
 
 export interface IteratorOptions extends ReadOptions {
+  /** Limits an iterator over the present state to these keys. A seek then reads fewer blocks of other keys. */
+  readonly range?: VersionedRange;
   /**
    * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,
    * which otherwise may have to skip many tombstones. Default: false.

@@ -12,6 +12,7 @@ export class MemoryTables implements Tables {
   /** Number of open tables, for tests that check it. */
   openCount = 0;
   blocksRead = 0;
+  bytesRead = 0;
 
   constructor(disk: Disk) {
     this.#disk = disk;
@@ -41,6 +42,7 @@ export class MemoryTables implements Tables {
       assert(isOpen, "a table is read before it is closed");
       const block = blocks[number];
       if (block === undefined) throw damaged(path, `block ${number} is missing`);
+      this.bytesRead += block.length;
       return block.slice();
     };
     return {

@@ -35,7 +35,7 @@ export interface EventRow {
  * a `next` past the last event could take seconds, because millions of deleted client keys may follow in the store.
  */
 export function newEventIterator(store: Store): StoreIterator {
-  return store.newIterator({ showsDeletions: true });
+  return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
 }
 
 /** Returns the last row of events in the store. */
@@ -93,6 +93,7 @@ function missing(revision: number): DecodeError {
 }
 
 const eventsEnd = eventRowKey({ revision: Number.MAX_SAFE_INTEGER, part: 0 });
+const eventsStart = eventRowKey({ revision: 0, part: 0 });
 
 function* rowsFrom(iterator: StoreIterator, open: EventRow | undefined, from: number): Generator<EventRow> {
   const openKey = open === undefined ? eventsEnd : eventRowKey(open.place);

@@ -34,8 +34,8 @@ export interface Cursor {
   prev(): void;
   seekToFirst(): void;
   seekToLast(): void;
-  /** Moves to the first key at or after `target`. */
-  seek(target: Bytes): void;
+  /** Moves to the first key at or after `target`. If that key is not before `end`, the cursor may become invalid. */
+  seek(target: Bytes, end?: Bytes): void;
   /** Moves to the first key after `target`. */
   seekAfter(target: Bytes): void;
   /** Moves to the last key before `target`. */

@@ -96,7 +96,7 @@ export class MergingIterator {
   seek(target: Bytes): void {
     const start = this.#range?.start;
     const first = start !== undefined && compareBytes(target, start) < 0 ? start : target;
-    this.#seekAll(1, (cursor) => cursor.seek(first));
+    this.#seekAll(1, (cursor) => cursor.seek(first, this.#range?.end));
   }
 
   /**

@@ -142,7 +142,8 @@ export class RunCursor implements Cursor {
     this.#settleBackward();
   }
 
-  seek(target: Bytes): void {
+  seek(target: Bytes, end?: Bytes): void {
+    if (end !== undefined && this.#hasNothingBetween(target, end)) return this.#invalidate();
     this.#seekRow(target, Infinity);
     this.#settleForward();
   }
@@ -153,9 +154,14 @@ export class RunCursor implements Cursor {
   }
 
   seekBefore(target: Bytes): void {
-    this.#seekRow(target, Infinity);
-    if (this.#block === undefined) this.#enterPartBackward(this.#run.parts.length - 1);
-    else this.#stepBackward();
+    const at = this.#run.partOf(target);
+    const part = this.#run.parts[at];
+    if (part === undefined || compareBytes(target, part.from ?? part.table.file.smallest) <= 0)
+      this.#enterPartBackward(at - 1);
+    else {
+      const block = this.#enter(at, part.table.blockOf(target));
+      this.#stepBackward(part.table.lowerBound(block, this.#pointer, target, Infinity));
+    }
     this.#settleBackward();
   }
 
@@ -259,8 +265,8 @@ export class RunCursor implements Cursor {
     else this.#enterPartForward(this.#part + 1);
   }
 
-  #stepBackward(): void {
-    const row = this.#pointer.row - 1;
+  #stepBackward(fromRow = this.#pointer.row): void {
+    const row = fromRow - 1;
     if (row >= 0) this.#loadRow(row);
     else if (this.#blockNumber > 0) this.#loadLast(this.#part, this.#blockNumber - 1);
     else return this.#enterPartBackward(this.#part - 1);
@@ -316,6 +322,20 @@ export class RunCursor implements Cursor {
 
   #read(table: Table, blockNumber: number): RowBlock {
     return this.#fillCache ? table.rows(blockNumber) : table.rowsAhead(blockNumber, this.#ahead);
+  }
+
+  /**
+   * Returns true only if the run has no key in [start, end). Does not read the block after that of `start`, because that
+   * block may hold a value of several MB.
+   */
+  #hasNothingBetween(start: Bytes, end: Bytes): boolean {
+    const at = this.#run.partOf(start);
+    const table = this.#run.parts[at]?.table;
+    if (table === undefined || compareBytes(table.file.smallest, end) >= 0) return true;
+    const blockNumber = table.blockOf(start);
+    if (table.blockOf(end) > blockNumber) return false;
+    const block = this.#enter(at, blockNumber);
+    return table.lowerBound(block, this.#pointer, start, Infinity) === block.count;
   }
 
   #invalidate(): void {
