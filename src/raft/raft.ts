@@ -102,9 +102,10 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /** Call after the process was paused for `ticks` ticks. A leader steps down if that is `electionTicksMin` or more. */
+  /** Call after the process was paused for `ticks` ticks. A leader steps down if another voter may lead by now. */
   overslept(ticks: number): void {
-    if (this.#role === "leader" && ticks >= this.#options.electionTicksMin)
+    const voterCount = voters(this.configuration).length;
+    if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
       this.#becomeFollower(this.#term, undefined, `stood still for ${ticks} ticks`);
   }
 
@@ -467,8 +468,7 @@ export class Raft {
 
   #requestVotes(term: Term, kind: Pick<RequestVote, "preVote" | "isTransfer">): void {
     const { id: from } = this.#options;
-    for (const to of voters(this.configuration)) {
-      if (to === from) continue;
+    for (const to of voters(this.configuration).filter((id) => id !== from)) {
       const message: RequestVote = { kind: "request-vote", from, to, term, ...kind, last: this.#log.last };
       if (kind.preVote) this.#outbox.send(message);
       else this.#reply(message);
