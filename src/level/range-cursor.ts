@@ -74,7 +74,7 @@ function copyOf(key: Data | undefined): Bytes | undefined {
   return key === undefined || key === null ? undefined : copyBytes(keyBytesOf(key));
 }
 
-/** Returns the first possible key after `key`. */
+/** Returns the smallest key that sorts after `key`, which is `key` followed by a zero byte. */
 function successorOf(key: Data | undefined): Bytes | undefined {
   return key === undefined || key === null ? undefined : concatBytes([keyBytesOf(key), zeroByte]);
 }

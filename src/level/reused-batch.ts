@@ -1,7 +1,7 @@
 import { WriteBatch } from "../leveldb/write-batch.ts";
 import { keptBufferBytesMax } from "./write-ahead-log.ts";
 
-/** One batch for many writes, so that a write allocates no memory. */
+/** Reuses one `WriteBatch` for successive writes, to avoid allocating a buffer for each. */
 export class ReusedBatch {
   #batch = new WriteBatch();
 

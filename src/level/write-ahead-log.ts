@@ -83,7 +83,7 @@ export class WriteAheadLog {
     if (newest !== undefined) this.#write(newest, emptyBytes);
   }
 
-  /** Lets the next write begin a new file. */
+  /** Rotates the log: the next write starts a new file. */
   endFile(): void {
     this.#current = undefined;
   }

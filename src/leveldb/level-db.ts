@@ -50,7 +50,7 @@ const sealedMax = 2;
 /** With `autoFlush`: number of written bytes after which the store checks whether to pause the writer. */
 const pauseEveryBytes = 256 * 1024;
 const pauseMsMax = 4;
-/** A growing memtable is smaller than the files of the store by this factor. */
+/** The memtable's target size is the total size of the table files divided by this number, so it grows with the store. */
 const filesPerMemtable = 64;
 
 export class LevelDB {
@@ -455,7 +455,7 @@ export class LevelDB {
     return propertyOf(name, this.state);
   }
 
-  /** The numbers behind the properties. */
+  /** The store's current statistics, which `getProperty` formats as text. */
   get state(): StoreState {
     const { runs, sealed, work, spaceRatio, mergeDebtBytes } = this.#upkeep;
     return {

@@ -37,8 +37,8 @@ export interface LevelDBOptions {
    */
   readonly memtableBytesMax?: number | undefined;
   /**
-   * Saves memory while the store is small: the memtable is full already at this size in bytes, unless the worker is still
-   * busy with the last one. The size grows with the files, up to `memtableBytesMax`. Default: `memtableBytesMax`.
+   * A lower flush threshold for the memtable, in bytes, which saves memory while the store is small. The threshold grows
+   * with the store, up to `memtableBytesMax`, and is ignored while an earlier flush is running. Default: `memtableBytesMax`.
    */
   readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
@@ -107,7 +107,7 @@ export interface ReadOptions {
 }
 
 export interface IteratorOptions extends ReadOptions {
-  /** Limits an iterator over the present state to these keys. A seek then reads fewer blocks of other keys. */
+  /** Limits the iterator to this key range, which saves block reads. Ignored if `sequence` selects a past state. */
   readonly range?: VersionedRange;
   /**
    * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,

@@ -258,12 +258,12 @@ function afterVarint(bytes: Bytes, offset: number): number {
   return at + 1;
 }
 
-/** A record with another `created` and `count` is longer than the original by at most this many bytes. */
+/** The most bytes by which a record can grow when `copyWithLife` replaces its two varints, `created` and `count`. */
 export const lifeGrowthBytesMax = 16;
 
 /**
- * Copies the record at source[start, end) to the offset `at` of `target`, with `life` in place of its own. Returns the end
- * of the copy. Requires a record that `readLife` has accepted, and no tombstone.
+ * Copies the record at source[start, end) to offset `at` of `target`, replacing its `created`, `count` and `isComplete` with
+ * those in `life`. Returns the offset after the copy. The record must be valid, and must not be a tombstone.
  */
 export function copyWithLife(
   source: Bytes,

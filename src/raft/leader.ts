@@ -121,10 +121,10 @@ export class Leader {
   }
 
   /**
-   * Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a transfer.
+   * Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a leadership transfer.
    *
-   * `isWriting` says that the leader's own log write is in flight. New entries then wait for the next write, and a
-   * follower that still owes an acknowledgement gets them in one message at that time.
+   * `isWriting` is true while the leader's own log write is in flight. During that time, a follower with unacknowledged
+   * entries is sent no new ones, so that new entries are batched into fewer messages.
    */
   flush(isWriting: boolean): void {
     for (const [id, progress] of this.#progress)
@@ -164,8 +164,8 @@ export class Leader {
   }
 
   /**
-   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If reads wait for their
-   * confirmation, asks the remaining followers too.
+   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If a heartbeat round for
+   * reads is still unconfirmed, sends its heartbeat to the followers that were skipped when the round began.
    */
   tick(): void {
     if (this.#reads.isUnderWay)
@@ -315,7 +315,8 @@ export class Leader {
     if (!this.#reads.hasWaiting || this.#reads.isUnderWay) return;
     this.#reads.begin(this.#options.log.commit);
     for (const [to, progress] of this.#progress) {
-      // A follower that answers reads itself must apply the committed entries first, so it needs the new commit index.
+      // Also send a heartbeat to each follower whose commit index is outdated. A follower can serve linearizable reads only
+      // after it has applied the committed entries.
       const hasOldCommit = progress.sentCommit < Math.min(progress.match, this.#options.log.commit);
       if (progress.isAskedForReads || hasOldCommit) this.#sendHeartbeat(to, progress);
     }

@@ -23,8 +23,8 @@ export interface Receiver {
 }
 
 /**
- * Advice for an operator, for the case that two servers have committed different entries. This happens only when a data
- * folder has lost acknowledged entries and no member was able to detect the loss.
+ * Part of an error message: advice to the operator when two servers have committed different entries. That can happen only
+ * if a data folder has lost acknowledged entries, and no member detected the loss.
  */
 const twoHistories =
   "then the cluster has two histories, each with writes that the other one lacks: stop all servers, keep every folder, " +

@@ -9,7 +9,10 @@ export class Outbox {
     this.#ready.push(message);
   }
 
-  /** Keeps `message` until log write `writeId` is durable. Of the acknowledgements for one write, only the last is kept. */
+  /**
+   * Holds `message` back until log write `writeId` is durable. Consecutive acknowledgements of entries that wait for the
+   * same write are coalesced into one.
+   */
   hold(writeId: number, message: Message): void {
     const last = this.#held.at(-1);
     if (last?.writeId === writeId && supersedes(message, last.message)) this.#held.pop();
@@ -36,7 +39,10 @@ export class Outbox {
   }
 }
 
-/** Whether both messages acknowledge entries to the same leader, and `later` covers all entries of `earlier`. */
+/**
+ * Whether `later` makes `earlier` redundant: both are AppendEntries replies of the same term, and `later` acknowledges the
+ * log at least as far.
+ */
 function supersedes(later: Message, earlier: Message): boolean {
   if (later.kind !== "append-entries-reply" || earlier.kind !== "append-entries-reply") return false;
   return later.accepted && later.term === earlier.term && later.index >= earlier.index;

@@ -34,12 +34,12 @@ export class Progress {
    * The highest heartbeat number (`Heartbeat.context`) that this follower has echoed. Used to confirm linearizable reads.
    */
   confirmedContext = 0;
-  /** The heartbeat number and the commit index in the last heartbeat to this follower. */
+  /** The `context` (round number) and `commit` fields of the last heartbeat that was sent to this follower. */
   sentContext = 0;
   sentCommit: Index = 0;
   /**
-   * Whether the leader asks this follower to confirm the next reads. True for the followers that formed the last quorum,
-   * and for all followers after a periodic heartbeat, so that the leader finds the fastest ones again.
+   * Whether this follower gets the next heartbeat that confirms linearizable reads. To save messages, the leader asks only
+   * the followers that replied fastest last time. Each periodic heartbeat resets the flag to true for all followers.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */

@@ -1,11 +1,11 @@
 import type { Configuration, Index, NodeId } from "./types.ts";
 
-/** Returns all nodes that have a vote, each once. */
+/** Returns the ids of all voters, without duplicates. In a joint configuration these are the old and the new voters. */
 export function voters(configuration: Configuration): NodeId[] {
   return [...new Set([...configuration.incoming, ...configuration.outgoing])];
 }
 
-/** Returns all nodes that receive the log, each once. */
+/** Returns the ids of all voters and learners, without duplicates. */
 export function members(configuration: Configuration): NodeId[] {
   return [...new Set([...configuration.incoming, ...configuration.outgoing, ...configuration.learners])];
 }

@@ -102,7 +102,7 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /** Call after the process was paused for `ticks` ticks. A leader steps down if another voter may lead by now. */
+  /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)

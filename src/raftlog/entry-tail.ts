@@ -45,7 +45,7 @@ export class EntryTail {
       this.#bytes -= this.#entries.pop().data.length + entryHeapBytes;
   }
 
-  /** Drops the entries up to `index`, except the last entry. */
+  /** Evicts the entries up to and including `index` from the cache, but always keeps the newest entry. */
   evict(index: Index): void {
     while (this.size > 1 && this.firstIndex! <= index) this.#dropFirst();
   }

@@ -136,7 +136,7 @@ export class Persister implements LogView {
     return bytes;
   }
 
-  /** The memory that the cache of the newest entries takes. */
+  /** The approximate memory used by the cache of recent log entries, in bytes. */
   get cachedBytes(): number {
     return this.#tail.bytes;
   }

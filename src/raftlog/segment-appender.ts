@@ -3,7 +3,7 @@ import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { LogOptions } from "./log-options.ts";
 
-/** How many bytes to preallocate in a new segment file. The amount grows with the file, up to `aheadBytes`. */
+/** How many bytes to preallocate in a new segment file. Later preallocations are larger, up to the option `aheadBytes`. */
 const firstAheadBytes = 256 * 1024;
 
 type Done = (error?: Error) => void;

@@ -3,7 +3,10 @@ import { Histogram } from "../lib/histogram.ts";
 import type { Raft } from "../raft/raft.ts";
 import type { Entry } from "../raft/types.ts";
 
-/** One write of the leader's log. The times are on the monotonic clock, in ms, and Infinity until they have come. */
+/**
+ * The timestamps of one write to the leader's log (monotonic clock, in ms). `syncedMs` and `committedMs` are Infinity until
+ * the write is synced or committed, respectively.
+ */
 export interface TimedWrite {
   lastIndex: number;
   beganMs: number;
@@ -11,35 +14,38 @@ export interface TimedWrite {
   committedMs: number;
 }
 
-/** The meter remembers this many of the newest log writes. A leader rarely has more than a few uncommitted ones. */
+/** Timestamps are kept for this many recent log writes. That is ample: a leader rarely has more than a few uncommitted. */
 const timedWritesMax = 1024;
 
-/** Counts and times the work of the driver. It reads the clock for a turn or a log write, never for an entry. */
+/**
+ * Collects counters and latency histograms of the Raft driver, for the server's metrics. To stay cheap, it times whole
+ * batches of entries, never single entries.
+ */
 export class DriverMeter {
   turns = 0;
   logWrites = 0;
   logEntries = 0;
   appliedEntries = 0;
-  /** Elections in which this node was a candidate. */
+  /** The number of elections in which this node was a candidate. */
   elections = 0;
-  /** Snapshots that have replaced the state. */
+  /** The number of snapshots that this node has received and installed. */
   snapshots = 0;
-  /** AppendEntries messages, to all followers together. */
+  /** The number of AppendEntries messages sent, summed over all followers. */
   appends = 0;
-  /** Messages that could not be sent, because the connection was missing or full. */
+  /** The number of Raft messages that could not be sent, because the peer was not connected or the send queue was full. */
   failedSends = 0;
-  /** For how long the store has kept committed entries waiting without any progress, in ms. */
+  /** How long the store has been stalled while committed entries wait to be applied, in ms. 0 if it is not stalled. */
   storeHeldUpMs = 0;
   readonly logSync = new Histogram();
-  /** From the start of a log write on the leader until its entries are committed. */
+  /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */
   readonly commit = new Histogram();
-  /** The time that one turn has spent applying entries. */
+  /** The time spent applying entries, per turn of the event loop. */
   readonly apply = new Histogram();
-  /** By how much each tick was late. */
+  /** Event loop lag, measured as how late the timer of each Raft tick fires. */
   readonly loopDelay = new Histogram();
   readonly #clock: Clock;
   readonly #raft: Pick<Raft, "isLeader" | "getState">;
-  /** A ring: the write with the number n is at n modulo `timedWritesMax`. */
+  /** A ring buffer with the timestamps of recent log writes. The n-th write is at index n % `timedWritesMax`. */
   readonly #writes: TimedWrite[] = [];
   #nextWrite = 0;
   #firstUncommitted = 0;
@@ -52,7 +58,7 @@ export class DriverMeter {
     this.#raft = raft;
   }
 
-  /** When the log write under way began (monotonic clock, in ms). Infinity if there is none. */
+  /** The start time of the log write that is in flight (monotonic clock, in ms). Infinity if none is in flight. */
   get writeBeganMs(): number {
     return this.#writeBeganMs;
   }
@@ -81,7 +87,7 @@ export class DriverMeter {
     this.#unsynced = undefined;
   }
 
-  /** Called once in each turn, before the driver applies entries. */
+  /** Called on each run of the driver, before it applies entries. Records the latency of newly committed log writes. */
   applyBegins(): void {
     this.turns++;
     const nowMs = this.#clock.monotonicMs();
@@ -102,15 +108,17 @@ export class DriverMeter {
     return this.#applyBeganMs;
   }
 
-  /** Called only in a turn that has applied entries. */
+  /**
+   * Records that `entryCount` entries were applied since `applyBegins`, and how long that took. Not called for 0 entries.
+   */
   applyEnded(entryCount: number): void {
     this.appliedEntries += entryCount;
     this.apply.add(this.#clock.monotonicMs() - this.#applyBeganMs);
   }
 
   /**
-   * Returns the log write that took the commands which were proposed at `ms`: the first write that began then or later.
-   * Returns undefined if there is none, or if the meter has forgotten it.
+   * Returns the first log write that began at or after the monotonic time `ms`. A command proposed at `ms` is part of that
+   * write. Returns undefined if no such write has begun, or if it is too old to be remembered.
    */
   writeAfter(ms: number): Readonly<TimedWrite> | undefined {
     let found: TimedWrite | undefined;

@@ -200,7 +200,10 @@ export class Driver {
     return problem;
   }
 
-  /** Proposes a command. Only success schedules another run of the driver, so retrying in each turn causes no busy loop. */
+  /**
+   * Proposes a command. A refused proposal schedules no run of the driver, so callers can retry on every run without causing
+   * a busy loop.
+   */
   start(command: Bytes): StartResult {
     const result = this.#raft.start(command);
     if (result.ok) this.schedule();
@@ -208,8 +211,8 @@ export class Driver {
   }
 
   /**
-   * Proposes the encoded configuration `data`. Only success schedules another run of the driver, so retrying from
-   * `turnEnds` causes no busy loop.
+   * Proposes a membership change; `data` is the encoded new configuration. A refused proposal schedules no run of the
+   * driver, so callers can retry on every run without causing a busy loop.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);
@@ -384,7 +387,10 @@ export class Driver {
     this.meter.storeHeldUpMs = isHeldUp ? this.meter.storeHeldUpMs + tickMs : 0;
   }
 
-  /** Frees the entries that are applied and sent. The garbage collector frees young objects much faster than old ones. */
+  /**
+   * Evicts entries from the log's cache once they are applied and sent to the followers. Evicting early saves time, because
+   * the garbage collector frees short-lived objects much faster than long-lived ones.
+   */
   #evictEntries(): void {
     let index = this.#appliedIndex;
     for (const { state, next } of this.#raft.progress.values())

@@ -16,7 +16,7 @@ export interface LogCompactionOptions {
    * the log, because that member needs them next.
    */
   readonly heldIndex: () => Index;
-  /** While this returns true, no entries are kept for lagging followers. */
+  /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
   readonly isShortOfSpace?: () => boolean;
 }
 

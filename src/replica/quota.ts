@@ -8,7 +8,7 @@ import type { Driver } from "./driver.ts";
 
 export interface QuotaOptions {
   readonly clock: Clock;
-  /** The quota may change while the server runs. */
+  /** Do not cache these limits: `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: LevelDB;
   readonly persister: Pick<Persister, "bytes">;
@@ -16,34 +16,42 @@ export interface QuotaOptions {
   readonly log: (level: "warn" | "info", line: string) => void;
 }
 
-/** Milliseconds between two attempts to free space. Each one may write a small run. */
+/** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
 const freeEveryMs = 1_000;
-/** A flush or a merge can pass the quota for a moment. That must not cost the history, so this many ms have to pass. */
+/**
+ * Old revisions are discarded to free space only after the disk quota has been exceeded for this many ms. The delay keeps a
+ * brief spike in disk usage, as during a flush or merge, from discarding them.
+ */
 const staysExceededMs = 2_000;
-/** A node that stays beyond its quota merges all runs for at most this part of the time. */
+/** A node over its disk quota runs full compactions of its store, but spends at most this fraction of its time on them. */
 const mergeShare = 1 / 4;
 
 /**
- * Compares the size of log and store with `limits.quotaBytes`, and frees space when it gets short. The result is no part of
- * the replicated state: the leader refuses writes before it proposes them, and every member applies all that is committed.
+ * Checks the disk usage of the Raft log and the store against `limits.quotaBytes`, and frees space near that limit. Only the
+ * leader enforces the quota, by refusing to propose writes. Committed entries are always applied, even over the quota.
  */
 export class Quota {
-  /** While this is true, a leader refuses writes that need space. */
+  /** Whether disk usage is over the quota. If so, a leader refuses writes that need more space. */
   isExceeded = false;
-  /** Whether a shorter log has not helped. A leader then keeps as little history as it may. */
+  /** Whether disk usage has been over the quota for `staysExceededMs`. If so, a leader discards old revisions early. */
   staysExceeded = false;
-  /** While this is true, the log keeps no entries for followers that are behind. */
+  /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */
   isTight = false;
-  /** Says that the quota is exceeded, and what helps. Empty while the folder is within its quota. */
+  /** The error message for an exceeded quota, with advice for the operator. Empty while the quota is not exceeded. */
   problem = "";
   readonly #options: QuotaOptions;
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
-  /** The history floor for which the last merge was planned. */
+  /**
+   * The store's `historyFloor` when the last full compaction was scheduled. The next one waits until the floor is higher.
+   */
   #mergedFloor = 0;
-  /** The planned merge waits until the store has flushed this entry, because only a durable floor frees space. */
+  /**
+   * Set while a full compaction is scheduled: the log index that the store must flush first. That flush saves the new
+   * `historyFloor`, without which the compaction could not drop the discarded revisions.
+   */
   #mergeIndex: number | undefined;
-  /** No merge begins before this monotonic time. Each second of a merge moves it, so that the disk also has rest. */
+  /** The earliest time for the next full compaction (monotonic clock, in ms). A longer compaction causes a longer pause. */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
@@ -54,18 +62,20 @@ export class Quota {
     return this.#options.persister.bytes + fileBytesOf(this.#options.store.state);
   }
 
-  /** 0 means no quota. */
+  /** The disk quota in bytes, or 0 if there is none. */
   get bytesMax(): number {
     return this.#options.limits.quotaBytes;
   }
 
-  /** Called several times a second. */
+  /**
+   * Compares disk usage with the quota, updates the public fields, and frees space if needed. Called several times a second.
+   */
   check(): void {
     const { bytesMax, isExceeded: wasExceeded } = this;
     if (bytesMax === 0 && !this.isTight) return;
     const { clock, store, log, limits } = this.#options;
     const { usedBytes } = this;
-    // The memtables will need room on the disk before the log can drop their entries.
+    // Count the memtables as disk usage, too: they must be flushed to disk before any of their log entries can be deleted.
     const { memtableBytes, sealedBytes } = store.state;
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
@@ -87,12 +97,13 @@ export class Quota {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
-    // The log can drop a segment only after the store has flushed its entries.
+    // Flush the memtable, because a log file can be deleted only after the store has saved the changes of its entries.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // The store's own merges follow an estimate, which can miss a few large values. A merge of all runs misses nothing.
+    // If more old revisions were discarded, flush and then compact the whole store. Automatic compaction is not enough: it
+    // estimates garbage from a sample of the keys, and can overlook a few large values.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
@@ -105,8 +116,9 @@ export class Quota {
 }
 
 /**
- * With less room than this, the node keeps its log short, so that old log entries rarely cause a refusal. The reserve does
- * not grow with a large quota, because a short log can cost a lagging follower a snapshot of the whole store.
+ * Returns the safety margin below the disk quota, in bytes. Within this margin, the node deletes old log entries early, to
+ * avoid having to refuse writes. The margin is capped, because without those entries a lagging follower needs a full
+ * snapshot.
  */
 function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
   return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));

@@ -258,8 +258,8 @@ export class Replica {
   };
 
   /**
-   * Hands the leadership over before a clean shutdown, so that clients need not wait for an election. Resolves when
-   * another node leads, when there is nobody to hand it to, or after a second.
+   * Transfers the leadership before a clean shutdown, so that clients need not wait for an election timeout. Resolves when
+   * another node leads, or after one second. Resolves at once if no transfer is possible.
    */
   async handOver(): Promise<void> {
     const { clock } = this.#options.env;
@@ -326,7 +326,8 @@ export class Replica {
       trace: (line, role, term) => {
         const { raft, driver, identity } = this;
         if (role === "candidate") driver.meter.elections++;
-        // A voter gives up the leadership within its own term only after a fault: it has lost its quorum, or has stalled.
+        // Warn if a leader steps down although it is still a voter and has seen no newer term. That happens only after a
+        // fault: it has lost its quorum, or has stalled.
         const isFault = raft.isLeader && term === raft.term && isVoter(raft.configuration, identity.nodeId);
         log(isFault ? "warn" : "info", line);
       },
@@ -488,8 +489,8 @@ export class Replica {
   }
 
   /**
-   * Called when the state of this node differs from that of a majority. Marks the folder, so that no server starts on
-   * it again, and ends this node. Otherwise the next start would use the same wrong state, and might even lead with it.
+   * Called when this node's state hash differs from the majority's. Stops the node, and marks its data folder as unusable.
+   * Without the mark, the node could restart with the corrupt state, and even become the leader.
    */
   #condemnState(error: KvraftError): void {
     this.#options.folder.condemn("state", error.message);

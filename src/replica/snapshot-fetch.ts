@@ -56,8 +56,8 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A snapshot download switches to a new leader only if its sender is unresponsive. Unless a request has failed, that means
- * silent for at least this multiple of its slowest reply: 12 s if that reply took 3 s.
+ * A snapshot download may switch to a new leader once the current sender has been silent for this many times its slowest
+ * response time so far. Example: 12 s if its slowest reply took 3 s. Does not apply after a failed request.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -249,8 +249,8 @@ class Transfer {
   }
 
   /**
-   * Requests a piece again and again until it arrives. Gives up after `snapshotIdleMsMax`, because the node that sends
-   * the state has closed the snapshot by then. Resolves with the piece, or with the reason for the failure.
+   * Requests one piece of the snapshot, with retries. Gives up after `snapshotIdleMsMax`, because the sender has closed the
+   * snapshot by then. Resolves with the piece, or with an error text.
    */
   async #piece(token: number, number: number): Promise<SnapshotPiece | string> {
     const { clock } = this.#options;
@@ -269,10 +269,8 @@ class Transfer {
   }
 
   /**
-   * Sends a request to the node that sends the state (the source), and decodes the answer.
-   *
-   * - Resolves with a text when the source refused, or when its answer cannot be read.
-   * - When there is no answer, resolves with undefined if `isRetried` is true, and otherwise with a text.
+   * Sends a request to the snapshot's sender, and resolves with the decoded reply. Resolves with an error text if the
+   * request is refused, or the reply is malformed or missing. With `isRetried`, a missing reply gives undefined instead.
    */
   async #ask<T>(
     number: number,

@@ -1,13 +1,13 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
 
-/** The directory has this many bytes of each key. Real keys often share 10 to 20 bytes, such as `/services/web/`. */
+/** `LeafDirectory` caches this many bytes per key: enough to tell apart keys with a long prefix such as `/services/web/`. */
 export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 
 /**
- * The beginning of the first key of each leaf of a memtable's index, padded with zeros. All keys are in one array, which
- * stays in the processor's cache. So the search for a leaf rarely has to read a leaf or an entry.
+ * Speeds up the binary search over the leaves of a memtable's index. It caches `directoryKeyBytes` bytes of each leaf's
+ * first key, padded with zeros, in one array that is small enough for the CPU cache. Most comparisons need only this array.
  */
 export class LeafDirectory {
   #words = new Uint32Array(keyWords);
@@ -25,17 +25,20 @@ export class LeafDirectory {
     this.#words.copyWithin((leaf + 1) * keyWords, leaf * keyWords, used);
   }
 
-  /** Stores the first key of a leaf, without its first `skipped` bytes. */
+  /** Caches `key` as the first key of leaf number `leaf`. Omits the common key prefix, which is `skipped` bytes long. */
   set(leaf: number, key: Bytes, skipped: number): void {
     writeWords(this.#words, leaf * keyWords, key, skipped);
   }
 
-  /** Sets the key that `compare` uses, without its first `skipped` bytes. */
+  /** Sets the search key for later calls of `compare`. Omits the common key prefix, which is `skipped` bytes long. */
   lookFor(key: Bytes, skipped: number): void {
     writeWords(this.#wanted, 0, key, skipped);
   }
 
-  /** Negative if the leaf's first key is before the key of `lookFor`, positive if after, 0 if the stored bytes are equal. */
+  /**
+   * Compares the first key of `leaf` with the search key set by `lookFor`: negative if the leaf's key sorts first, positive
+   * if it sorts last. 0 means that the cached bytes are equal, so the caller must compare the full keys.
+   */
   compare(leaf: number): number {
     for (let at = 0; at < keyWords; at++) {
       const word = this.#words[leaf * keyWords + at]!;

@@ -65,7 +65,7 @@ export class MemtableIndex {
     this.#seek(key, stamp, sequence);
     const leaf = this.#leaves[this.#leaf]!;
     if (this.#place >= leaf.count) return this.#inNextLeaf(key);
-    // Test the cached bytes first, because reading the entry usually misses the processor's cache.
+    // Compare the four key bytes cached in `leaf.high` first, because reading the full key usually causes a CPU cache miss.
     if (leaf.high[this.#place] !== headOf(key, leaf.shared, key.length)) return -1;
     const address = leaf.addresses[this.#place]!;
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
@@ -285,7 +285,8 @@ export class MemtableIndex {
     for (const each of [leaf, added]) {
       const [first, last] = [each.addresses[0]!, each.addresses[each.count - 1]!];
       const shared = this.#memory.sharedWith(first, this.#memory.key(last), Infinity);
-      // `#share` reads every entry of the leaf, which is too slow for the gain of a single byte.
+      // The keys in each half may now share a longer prefix. Adopt it only if it is at least two bytes longer, because
+      // `#share` must reread every key in the leaf.
       if (shared > each.shared + 1) this.#share(each, shared);
     }
     this.#leaves.splice(this.#leaf + 1, 0, added);

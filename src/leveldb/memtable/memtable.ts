@@ -49,7 +49,7 @@ export class MemtablePool {
     this.leaves = new LeafPool(bytesMax * leavesPart);
   }
 
-  /** Leaves all unused memory to the garbage collector. */
+  /** Empties the pool, so that the garbage collector can free the pooled memory. */
   clear(): void {
     this.chunks.clear();
     this.leaves.clear();

@@ -34,7 +34,10 @@ export interface Cursor {
   prev(): void;
   seekToFirst(): void;
   seekToLast(): void;
-  /** Moves to the first key at or after `target`. If that key is not before `end`, the cursor may become invalid. */
+  /**
+   * Moves to the first key at or after `target`. `end` is a hint that the caller needs only keys before `end`. If there is
+   * no key in [target, end), the cursor may become invalid instead, which can save a block read.
+   */
   seek(target: Bytes, end?: Bytes): void;
   /** Moves to the first key after `target`. */
   seekAfter(target: Bytes): void;

@@ -21,7 +21,10 @@ export function valueIn(version: FoundVersion | undefined): Bytes | undefined {
   return place.isDeleted ? undefined : copyBetween(record, place.valueStart, place.valueEnd);
 }
 
-/** The engine keeps a byte array up to this length inside of its heap. A view of such an array costs more than a copy. */
+/**
+ * For records up to this size, the value is returned as a copy instead of a view (`subarray`). The JavaScript engine stores
+ * such small arrays on its own heap, where creating a view is slower than copying.
+ */
 const copiedBytesMax = 1000;
 const place = new ShownRow();
 
@@ -97,7 +100,7 @@ export function* versionsIn(
   }
 }
 
-/** When a key expires, in ms since 1970, and the length of its value. Undefined and 0 for a missing key. */
+/** A key's expiry time (ms since 1970) and value size. For a missing key, `expires` is undefined and `valueBytes` is 0. */
 export interface FoundExpiry {
   readonly expires: number | undefined;
   readonly valueBytes: number;

@@ -17,7 +17,7 @@ export interface LoggedWrite {
   readonly batch: WriteBatch;
 }
 
-/** Writes the new files of a repair, and keeps the MANIFEST for them in memory. It changes no old file. */
+/** Writes the new table files of a repair, and builds their MANIFEST in memory. Never changes the store's original files. */
 export class Rebuild {
   readonly damagedFiles: DamagedFile[] = [];
   readonly #env: CheckEnv;

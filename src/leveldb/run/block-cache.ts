@@ -7,7 +7,10 @@ const ways = 4;
 /** The largest number of blocks in one file. */
 const blocksPerFileMax = 2 ** 24;
 
-/** A full set admits one of this many missed blocks. A block that is read often soon gets in, and others cost nothing. */
+/**
+ * When caching a block would evict another, `admit` does so only once per this many cache misses. A frequently read block
+ * still gets cached soon, while blocks that are read once rarely cause an eviction.
+ */
 const missesPerAdmission = 31;
 
 /**
@@ -19,7 +22,10 @@ export class BlockCache {
   readonly #sets: number;
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
-  /** For each slot, the memory of its block if the next block may use it again. That ends when `get` hands the block out. */
+  /**
+   * For each cache slot, the buffer that holds its block, to be reused after the block is evicted. Undefined if reuse is
+   * unsafe, for example because `get` has returned the block to a caller that may keep it.
+   */
   readonly #pages: (Bytes | undefined)[];
   /** For each cache set, the slot (0 to 3) to evict next. */
   readonly #next: Uint8Array;
@@ -43,7 +49,7 @@ export class BlockCache {
     return this.#bytes;
   }
 
-  /** Returns a cached block, which the caller may keep. */
+  /** Returns the cached block, or undefined on a miss. The returned block stays valid even after it is evicted. */
   get(file: number, block: number): RowBlock | undefined {
     const at = this.#slotOf(file, block);
     if (at === -1) return undefined;
@@ -51,15 +57,15 @@ export class BlockCache {
     return this.#blocks[at];
   }
 
-  /** Returns a cached block that is valid only until the next `admit`. */
+  /** Like `get`, but the returned block is valid only until the next call of `admit`, which may reuse its buffer. */
   borrow(file: number, block: number): RowBlock | undefined {
     const at = this.#slotOf(file, block);
     return at === -1 ? undefined : this.#blocks[at];
   }
 
   /**
-   * Call after a miss. If the block is to be cached, returns a page to read it into: if possible, that of the evicted
-   * block. The garbage collector would let tens of MB of such old pages pile up.
+   * Decides after a cache miss whether to cache the block. Returns a buffer to read the block into, or undefined if it
+   * should not be cached. Reuses the evicted block's buffer if possible, because discarded buffers would pile up as garbage.
    */
   admit(file: number, block: number): Bytes | undefined {
     if (this.#sets === 0) return undefined;
@@ -71,7 +77,10 @@ export class BlockCache {
     return page;
   }
 
-  /** Caches a block. Pass the `page` from `admit` if the block lies in it, and the caller only borrows the block. */
+  /**
+   * Caches a block. `page` is the buffer from `admit` that holds the block. The cache reuses that buffer after evicting the
+   * block, so omit `page` if the caller keeps `rows`.
+   */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);
     if (this.#sets === 0 || bytes > (rows.count === 1 ? pageBlockBytes : this.#bytesMax)) return;

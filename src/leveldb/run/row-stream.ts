@@ -1,8 +1,8 @@
 import type { Bytes } from "../../lib/bytes.ts";
 
 /**
- * Gives rows one at a time, in the order of their keys. `bytes` contains the key and the record of the current row at
- * the given offsets. These bytes do not change when the source advances.
+ * Iterates over rows in key order. `bytes` contains the key and the record of the current row at the given offsets. A row's
+ * bytes survive one call of `advance`; the second call may overwrite them.
  */
 export interface RowSource {
   readonly isValid: boolean;

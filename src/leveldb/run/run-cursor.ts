@@ -325,8 +325,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Returns true only if the run has no key in [start, end). Does not read the block after that of `start`, because that
-   * block may hold a value of several MB.
+   * A cheap test whether the run has no key in [start, end). True is certain; false means that there may be one. Unlike a
+   * seek, it does not go on to load the next block, which may hold a value of several MB.
    */
   #hasNothingBetween(start: Bytes, end: Bytes): boolean {
     const at = this.#run.partOf(start);

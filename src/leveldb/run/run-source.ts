@@ -8,7 +8,7 @@ import type { Table } from "./table.ts";
 
 /**
  * Reads the rows of a run in order, with one file open at a time. Skips the rows before each file's `from` key, which a
- * merge has already moved to another run. The bytes of a row stay valid until the second `advance` after it.
+ * merge has already moved to another run. A row's bytes survive one call of `advance`; the second call may overwrite them.
  */
 export class RunSource implements RowSource {
   isValid = true;
@@ -99,7 +99,7 @@ export class RunSource implements RowSource {
   }
 }
 
-/** Returns an allocator that uses two buffers in turns, so that a merge leaves no blocks for the garbage collector. */
+/** Returns an allocator for block reads that alternates between two reused buffers, to avoid garbage during a merge. */
 function alternatingMemory(): MemoryFor {
   const buffers = [emptyBytes, emptyBytes];
   let turn = 0;

@@ -23,7 +23,7 @@ import { mayContain } from "./bloom-filter.ts";
 import { rowsOf } from "./packed-block.ts";
 import { decodeFooter, metaBlocks, type TableFooter } from "./table-footer.ts";
 
-/** The memory for a block that is read for one key and not cached. All tables of a thread share it. */
+/** A scratch buffer for point reads of blocks that will not be cached. All tables of a thread share it. */
 const sharedPage = new Uint8Array(pageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
 
@@ -240,13 +240,17 @@ export class Table {
     }
     this.load(pointer, block, row);
     if (pointer.compareKey(key) !== 0 || pointer.sequence > sequence) return undefined;
-    // A block that is longer than a page has memory of its own. So a large value needs no copy.
+    // Copy the record, because the block's buffer may be reused by the next read. A block larger than `pageBytes` has a
+    // buffer that is never reused, so its records need no copy.
     const { bytes, keyEnd, recordEnd } = pointer;
     const record = bytes.length > pageBytes ? pointer.record() : copyBetween(bytes, keyEnd, recordEnd);
     return { sequence: pointer.sequence, record };
   }
 
-  /** Like `rows`, but the block is valid only until the next call of this method for any table. */
+  /**
+   * Returns a block of rows, from the cache if possible. The block may be in a reused buffer, so it is valid only until the
+   * next `#borrowRows` call on any table.
+   */
   #borrowRows(block: number, fillCache: boolean): RowBlock {
     const { number } = this.file;
     const cached = this.#cache?.borrow(number, block);

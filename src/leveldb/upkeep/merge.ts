@@ -77,7 +77,7 @@ interface NewestInLayer extends MutableLife {
 
 /** The merge's progress within a key that has several versions. Such a key may take more than one `step`. */
 interface OpenKey {
-  /** A copy of the key, because a source reuses its memory. */
+  /** The key being merged. It is a copy, because the merge's inputs overwrite their buffers as they advance. */
   readonly key: Bytes;
   /** The history floor for this key; Infinity if only the newest version is kept. */
   readonly floor: number;

@@ -116,8 +116,8 @@ export class Upkeep implements WorkerService {
     const beganMs = this.#env.monotonicMs();
     this.#guard(() => {
       if (this.#manifest === undefined) return;
-      // The worker has received the whole state of another store, which will soon replace everything here. So flushes
-      // and merges would be useless now.
+      // Once all rows of a snapshot have arrived, work only on installing it. It replaces the store's whole content, so
+      // flushes and merges would be wasted.
       if (this.#incoming?.isFinishing === true) {
         this.#continueInstall(this.#incoming);
         pace = "busy";

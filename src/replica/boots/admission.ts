@@ -114,7 +114,7 @@ export class Admission {
     return this.#nodes.get(nodeId)?.admitted?.boot;
   }
 
-  /** Returns why this process was refused. Returns undefined when it was not. */
+  /** Returns why this node has refused the peer process that `nodeId` and `bootId` identify, or undefined if it has not. */
   refusalOf(nodeId: NodeId, bootId: string): string | undefined {
     const refused = this.#nodes.get(nodeId)?.refused;
     return refused?.bootId === bootId ? refused.text : undefined;

@@ -72,7 +72,7 @@ export function encodeBootMessage(body: ByteWriter, message: BootMessage): void 
   }
 }
 
-/** Throws DecodeError. */
+/** Decodes a message in the format described at the top of this file. Throws a DecodeError if it is malformed. */
 export function decodeBootMessage(reader: ByteReader): BootMessage {
   const message = decodeBody(reader);
   reader.end();

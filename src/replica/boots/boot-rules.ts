@@ -23,12 +23,11 @@ export type BootProblem =
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Compares what a peer's process reports in its hello (`start`) with what a member remembers of that peer. Returns the
- * mismatch that reveals a copied or rolled-back data folder, or undefined.
+ * Compares a peer's handshake (`start`) with a member's records of that peer. Returns the mismatch that reveals a copied or
+ * rolled-back data folder, or undefined.
  *
- * The hello has the term and the log index that the process read from disk at its start. Since then the process may
- * have voted in a higher term, or acknowledged more entries. So these numbers are not compared when this very process
- * was admitted before.
+ * Term and log index are not compared if the member has already admitted this same process. The handshake reports them as of
+ * the process's start, so the member may rightly have seen higher values since.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;

@@ -350,12 +350,11 @@ function checkHasLog(disk: Disk, dataDir: string): void {
 }
 
 /**
- * Called when a server starts with `--join`. Throws when the folder cannot join a cluster, because it has begun to form
- * one, or was prepared from a backup.
+ * Checks the data folder of a server started with `--join`. Throws if the folder is meant for a new cluster: it has begun to
+ * form one, or was restored from a backup.
  *
- * A folder that is already in a cluster stays there, and the server starts. If it helped to form that cluster, a message
- * says that `--join` does nothing: a person may have forgotten the flag at the first start, or copied the folder. This
- * is no error, because all servers may share one command line.
+ * If the folder already belongs to a cluster, `--join` is ignored, so that all servers can share one command line. A
+ * founding member reports that it ignores the flag, because the operator may have meant it to join another cluster.
  */
 function checkMayJoin(
   dataDir: string,

@@ -15,7 +15,10 @@ export interface HistoryCompactionOptions {
   readonly clock: Clock;
   /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
   readonly history: History;
-  /** Beyond the quota, `history.revisions` counts as 0. Otherwise a deleted value would keep its space for long. */
+  /**
+   * While the disk quota stays exceeded, the number of old revisions to keep (`history.revisions`) is treated as 0, so that
+   * deleting keys frees disk space soon.
+   */
   readonly quota?: { readonly staysExceeded: boolean };
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
@@ -24,10 +27,7 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/**
- * How often the leader checks for revisions to compact, per `History.leastMs` (one minute): every 5 s. Each check reads
- * some rows of the store.
- */
+/** The leader checks for revisions to compact this many times per minute (`History.leastMs`). Each check reads the store. */
 const looksPerLeast = 12;
 /** Readers of old revisions can postpone their compaction by at most this many minutes (units of `History.leastMs`). */
 const heldLeasts = 10;

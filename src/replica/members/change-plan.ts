@@ -144,7 +144,7 @@ const standingNames: Readonly<Record<Standing, string>> = {
   unknown: "not a member either",
 };
 
-/** Returns the name and the address of a node, where they are known, and its id. */
+/** Formats a node for error messages as "NAME at ADDRESS (ID)", leaving out the parts that are unknown. */
 function nameOf({ list, removed }: Members, { nodeId, address }: NamedMember): string {
   const known = [...list, ...removed].find((member) => member.nodeId === nodeId);
   const title = known === undefined ? address : titleOf(known);
@@ -155,7 +155,7 @@ function listOfMembers({ list }: Members): string {
   return `the members are ${list.map((member) => `${titleOf(member)} (${member.nodeId})`).join(", ")}`;
 }
 
-/** Returns each id once. */
+/** Returns the node ids of `named`, without duplicates. */
 function idsOf(named: readonly NamedMember[]): NodeIdOf[] {
   return [...new Set(named.map(({ nodeId }) => nodeId as NodeIdOf))];
 }

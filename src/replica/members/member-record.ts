@@ -62,7 +62,7 @@ export function writeRecord(writer: ByteWriter, record: MemberRecord): void {
   writer.bytes(fields.view());
 }
 
-/** Throws DecodeError. */
+/** Decodes one entry of the list of members. Throws a DecodeError if it is malformed. */
 export function readRecord(reader: ByteReader): MemberRecord {
   const fields = new ByteReader(reader.bytes(recordBytesMax));
   const values = new Map<number, Bytes>();

@@ -58,7 +58,7 @@ export function encodeMembers(members: Members): Bytes {
   return writer.take();
 }
 
-/** Throws DecodeError. */
+/** Decodes the cluster's members from the data of a configuration entry. Throws a DecodeError if it is malformed. */
 export function decodeMembers(bytes: Bytes): Members {
   const reader = new ByteReader(bytes);
   const members = readMembers(reader);

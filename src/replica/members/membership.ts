@@ -45,7 +45,9 @@ export function withVoters(members: Members, { promote, remove }: VoterChange): 
   return membersOf(list, [...members.removed, ...gone.map(asRemoved)]);
 }
 
-/** Returns the configuration that follows a joint one. */
+/**
+ * Returns the configuration that completes a joint one: `incoming` members become voters, and `outgoing` ones are removed.
+ */
 export function afterJoint(members: Members): Members {
   const list = members.list
     .filter(({ role }) => role !== "outgoing")

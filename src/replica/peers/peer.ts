@@ -86,7 +86,7 @@ export interface PeerOptions {
 export class Peer {
   /** `host:port` of the peer. */
   readonly address: string;
-  /** The round trips of the pings on the control connection. */
+  /** The round-trip times to this peer, measured by pings on the control connection. */
   readonly roundTrips = new Histogram();
   readonly #traffic: Traffic;
   readonly #nodeId: NodeId;
@@ -157,7 +157,7 @@ export class Peer {
     return this.#isVerified.control;
   }
 
-  /** Like `isMet`, but false while the connection is silent, as it is when the network drops all packets. */
+  /** Whether the peer is connected and responsive. Unlike `isMet`, false if the connection is open but has gone silent. */
   get isReachable(): boolean {
     return this.isMet && this.#ends.control.isReady;
   }
@@ -270,7 +270,7 @@ export class Peer {
   }
 }
 
-/** Returns a failure for a request that was not sent. */
+/** Builds the result of a request that could not be sent because the peer is not connected. `text` is the error message. */
 export function notConnected(text: string): CallFailure {
   return { ok: false, reason: "unreachable", wasSent: false, text };
 }

@@ -22,7 +22,7 @@ export interface PeerAddress {
  * sends its Raft messages on them. Each peer dials its own pair of connections for the opposite direction.
  */
 export class Peers {
-  /** The bytes on all connections with peers. */
+  /** Counts the bytes sent to and received from all peers, for metrics. */
   readonly traffic = new Traffic();
   readonly #options: PeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
