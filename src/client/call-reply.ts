@@ -15,7 +15,7 @@ export type Reply<Payload> =
   | ({
       readonly kind: "answer";
       readonly status: Exclude<DecidedStatus, "OK">;
-      /** Only with ErrUsers: why the change was not made. */
+      /** Why the servers rejected a change to users or roles. Set only with the status `ErrUsers`. */
       readonly reason?: string;
     } & Pick<AnswerHead, "ageMs" | "revision">)
   | Failure;
@@ -83,7 +83,7 @@ export function replyOf<Payload>(
   }
 }
 
-/** Whether the server has refused the user. Then it is useless to wait, or to ask other servers. */
+/** Whether the request failed authentication or a permission check. Retrying does not help, even on another server. */
 export function isDenial({ code }: Failure): boolean {
   return code === "ErrUnauthenticated" || code === "ErrPermission";
 }

@@ -59,7 +59,8 @@ export function methodOf({ type }: Change): Method {
 export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
   const { type } = change;
   if (type === "put") {
-    // A put is the most frequent write, and spreading `head` takes longer than encoding it.
+    // Fast path for puts, the most frequent write. It avoids the object spread used below, which costs more than the
+    // encoding.
     const key = bytesOf(change.key);
     const value = bytesOf(change.value);
     return encodeCommand(body, {

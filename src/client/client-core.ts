@@ -31,7 +31,7 @@ export class ClientCore {
   /** The default timeout of a call, in ms. */
   readonly timeoutMs: number;
   readonly cluster: ExpectedCluster;
-  /** Undefined for a client that does not log in. */
+  /** The password, token or certificate login that this client uses. Undefined if it does not log in. */
   readonly credentials: Credentials | undefined;
   readonly search: LeaderSearch;
   readonly calls: LeaderCalls;
@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** One function for each running `onOwnConnections`. It closes those connections. */
+  /** Callbacks that close the temporary connections opened by `onOwnConnections`, so that `close` can close them, too. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 
@@ -142,7 +142,7 @@ export class ClientCore {
     await Promise.all([...this.search.ends.map((end) => end.close()), ...others]);
   }
 
-  /** Binds a connection to the cluster and the user of this client. */
+  /** Sets up a connection to accept only servers of this client's cluster, and to log in if the client has credentials. */
   #adopt(end: ClientEnd): void {
     end.expectCluster(this.cluster);
     end.gate = this.credentials && new ConnectionLogin(end, this.credentials, this.env.clock);

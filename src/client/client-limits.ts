@@ -18,7 +18,10 @@ export const readsInFlightMax = 1024;
  * that there is time to retry on another server when the leader hangs.
  */
 export const attemptTimeoutMs = 1500;
-/** The timeout of one attempt to log in or to hash a password, in ms. The request may wait behind other slow hashes. */
+/**
+ * The timeout of one attempt to log in or to hash a password, in ms. It is long because hashing is slow, and the server may
+ * have other passwords queued.
+ */
 export const passwordAttemptMs = 3000;
 /**
  * How long the client waits for a connection to a server before it tries the next server, in ms. Connecting continues in

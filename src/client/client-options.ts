@@ -1,16 +1,22 @@
 import type { Clock } from "../env/clock.ts";
 import type { Dialer } from "../env/net.ts";
 
-/** How a client logs in. The client also works while users are off, so programs can get their passwords first. */
+/**
+ * How a client logs in. These options are harmless while the cluster has authentication disabled, so you can configure all
+ * clients before you enable it.
+ */
 export interface LoginOptions {
-  /** The name of a user. Needs `password`. The client gets and renews its tokens by itself. */
+  /** The user name to log in with. Requires `password`. The client logs in again automatically when its login expires. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;
-  /** A token from `auth.login`, instead of `user` and `password`. When it ends, calls reject with `ErrUnauthenticated`. */
+  /**
+   * A token from `auth.login`, used instead of `user` and `password`. Once it expires, calls reject with
+   * `ErrUnauthenticated`.
+   */
   readonly token?: string | undefined;
   /**
-   * Whether a client without `user` and `token` logs in with the name in its TLS certificate. Default: true if the client
-   * has a certificate.
+   * Whether to log in as the user named in the client's TLS certificate. Ignored if `user` or `token` is given. Default:
+   * true if the client has a certificate.
    */
   readonly usesCertificate?: boolean | undefined;
 }
@@ -27,14 +33,14 @@ export interface KVClientOptions extends LoginOptions {
    */
   readonly clusterId?: string;
   /**
-   * With true, the client connects only to the given servers, which pass its requests on to the leader. Use it when the
-   * addresses of the members cannot be reached, as behind a tunnel. Default: false.
+   * If true, the client connects only to the given servers, which forward its requests to the leader. Use it when the
+   * members' own addresses are unreachable, for example when you connect through a tunnel. Default: false.
    */
   readonly pinned?: boolean;
   /**
-   * If nothing listens on any of the ports, a call rejects at once, with the code `Unreachable`. This holds only until the
-   * client has reached a server, so that a running program outlasts a restart of all servers. A port whose TLS does not fit
-   * the option `tls` counts as closed. Default: false.
+   * If true, a call rejects with `Unreachable` instead of retrying when every server's port is closed or has mismatched TLS
+   * settings. Applies only until the client's first successful connection, so that a running program survives a restart of
+   * all servers. Default: false.
    */
   readonly failFast?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
@@ -47,10 +53,10 @@ export interface KVClientOptions extends LoginOptions {
 export interface TlsOptions {
   /** The CAs that may sign the certificates of the servers. Default: the public CAs that the runtime trusts. */
   readonly ca?: string | Uint8Array | undefined;
-  /** The certificate that the client shows. It needs `key`. */
+  /** The client's own certificate, which it presents to the servers. Requires `key`. */
   readonly cert?: string | Uint8Array | undefined;
   readonly key?: string | Uint8Array | undefined;
-  /** Accepts every server. Anybody on the network path can then read and change everything. */
+  /** Skips verifying the servers' certificates. An attacker on the network path can then read and change all traffic. */
   readonly insecureSkipVerify?: boolean | undefined;
 }
 

@@ -4,8 +4,9 @@ import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import type { TlsOptions } from "./client-options.ts";
 
 /**
- * Returns the credentials for the option `tls`. Each dial reads the files again, so a client that runs for months uses its
- * renewed certificate. Throws TypeError for a wrong option, and a KvraftError (CONFIG) for a file that cannot be used.
+ * Loads the certificates and key named in the client option `tls`. The files are reread for each new connection, so a
+ * renewed certificate needs no restart. Throws TypeError for an invalid option, and a KvraftError (CONFIG) for an unusable
+ * file.
  */
 export function credentialsOf(tls: TlsOptions): DialCredentials {
   checkTls(tls);
@@ -15,7 +16,7 @@ export function credentialsOf(tls: TlsOptions): DialCredentials {
       try {
         files.reload();
       } catch (error) {
-        // The files are being replaced, or are gone. Their last good content stays in use.
+        // Ignore a failed reload and keep the previous certificates: somebody may be replacing the files right now.
         if (!(error instanceof KvraftError)) throw error;
       }
       return files.context;

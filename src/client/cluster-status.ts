@@ -21,7 +21,7 @@ export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Prom
   const others = search.ends.filter((end) => !ends.includes(end));
   const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs, denials)));
   const all = [...nodes, ...withoutKnown(more, nodes)];
-  // A single server may refuse only because it lags, and does not know the user yet.
+  // Throw only if more servers denied access than returned a status. A lagging server may not know a new user yet.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
   return [...all, ...displacedOf(all)];
 }

@@ -2,18 +2,17 @@ import { formatAddress } from "../lib/address.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import type { Failure } from "./call-reply.ts";
 
-/** The last failure at each server. */
+/** Maps each server's connection to the most recent failure of a request on it. */
 export type FailureByEnd = ReadonlyMap<ClientEnd, Pick<Failure, "code" | "text">>;
 
 /**
- * Describes the failures of all `members`, in their order. The failure of the last attempt alone would name a random server.
- * Example: "no majority: 1 of 3 answered: a:1: ...; Cannot reach b:1, c:1: ...". Returns undefined unless several
- * members have failed.
+ * Builds one error text that says why the request failed at each of the `members`. Returns undefined if fewer than two have
+ * failed. Example: "no majority: 1 of 3 answered: db1:5001: ...; Cannot reach db2:5001, db3:5001: ...".
  */
 export function reportFailures(members: readonly ClientEnd[], failures: FailureByEnd): string | undefined {
   const asked = members.filter((end) => failures.has(end));
   if (asked.length < 2) return undefined;
-  // Servers with the same failure share one sentence. `place` stands for their addresses.
+  // Group the servers by error text. To make the texts comparable, replace each address with the placeholder `place`.
   const place = "\0";
   const namesByText = new Map<string, string[]>();
   for (const end of asked) {

@@ -15,7 +15,7 @@ export type KeptBytes = string | Bytes;
  */
 export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
   if (typeof given === "string") return checkText(what, given);
-  // An array that has bytes is neither detached nor out of bounds. Reading `given.buffer` is slower than a small copy.
+  // Fast path: a non-empty array cannot be detached or out of bounds, so skip the slow checks below.
   if (given instanceof Uint8Array && given.length > 0) return copyBytes(given);
   if (ArrayBuffer.isView(given)) {
     checkAttached(what, given.buffer);

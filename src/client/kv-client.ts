@@ -186,7 +186,7 @@ export class KVClient extends KeyClient {
   readonly users: Users;
   /** Adds, changes and lists roles, which give users their permissions. */
   readonly roles: Roles;
-  /** Turns users on and off, and makes tokens. */
+  /** Enables and disables authentication, and requests login tokens. */
   readonly auth: Auth;
   readonly #core: ClientCore;
   readonly #options: KVClientOptions;

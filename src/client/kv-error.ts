@@ -57,7 +57,8 @@ export function failureOf(name: string, status: Exclude<DecidedStatus, "OK">, re
     return new KVError("done", status, text);
   }
   const text = `Cannot ${name}, and nothing was changed: ${reason || reasons[status]}`;
-  // For the caller, it makes no difference whether the permission was missing before or after the proposal.
+  // `ErrPermissionLost` means that the permission was revoked while the write was in flight. Report it as an ordinary
+  // `ErrPermission`, because the difference does not matter to the caller.
   return status === "ErrPermissionLost"
     ? new KVError("refused", "ErrPermission", text)
     : new KVError("done", status, text);

@@ -47,9 +47,9 @@ export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "
  * passes them on. This is called a detour.
  */
 export class LeaderSearch {
-  /** The option `failFast` of the client. */
+  /** The client option `failFast`: give up instead of retrying if no server is listening. See `takeClosedPorts`. */
   failsFast = false;
-  /** The last failure at each server since the last success. */
+  /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
   readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
   /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
   readonly #configured: readonly ClientEnd[];
@@ -205,14 +205,14 @@ export class LeaderSearch {
     return Math.max(0, this.#notBeforeMs - nowMs);
   }
 
-  /** Describes the failures of the members for an error message. Undefined unless several members have failed. */
+  /** An error text that says why requests to each member have failed. Undefined if fewer than two members have failed. */
   get report(): string | undefined {
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
 
   /**
-   * With `failsFast`, returns the reason to end a call now: nothing listens on any port. The next call then tries all ports
-   * again. Call this after `failed`.
+   * Implements the option `failFast`; call it after `failed`. If every server's port was found closed, returns an error
+   * text and forgets the failures, so that the next request tries all servers again. Otherwise returns undefined.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))

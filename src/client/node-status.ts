@@ -24,10 +24,10 @@ export interface FollowerStatus {
 export interface NodeCounters {
   /** Turns of the event loop in which the server has run Raft. */
   readonly turns?: number;
-  /** Synced writes of the Raft log, and the entries in them. */
+  /** How many synced writes the server has made to its Raft log, and how many entries they contained in total. */
   readonly logWrites?: number;
   readonly logEntries?: number;
-  /** AppendEntries messages, to all followers together. */
+  /** The number of AppendEntries messages sent, summed over all followers. */
   readonly appends?: number;
   /** Writes to the sockets of clients and peers, and the bytes in them. */
   readonly socketWrites?: number;
@@ -89,7 +89,7 @@ export interface NodeStatus {
   /** The number of open watches on this node. */
   readonly watches?: number;
   readonly counters?: NodeCounters;
-  /** One sentence for each stall of this node, and for an exceeded quota. Absent when there is no such problem. */
+  /** Human-readable warnings: some work on this node has stalled, or the storage quota is exceeded. Absent if none apply. */
   readonly problems?: readonly string[];
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;

@@ -31,7 +31,7 @@ export function recordJson(key: Bytes, record: KeyRecord, encoding?: Encoding): 
   };
 }
 
-/** The fields `lease` and `expires` in JSON. Each one is there only when the key has it. */
+/** Returns the JSON fields `lease` and `expires` for a record. Omits each one that the record does not have. */
 export function lifetimeFields({ lease, expires }: KeyRecord): Record<string, string> {
   return {
     ...(lease !== undefined && { lease }),

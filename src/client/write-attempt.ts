@@ -102,7 +102,7 @@ export class Attempt implements PendingCall {
   }
 
   write(body: ByteWriter): void {
-    // After a new login, the connection sends a refused attempt again.
+    // Count each attempt only once. `write` runs again if the connection resends the request after renewing its login.
     if (!this.wasEncoded) this.asked.openAttempts++;
     this.wasEncoded = true;
     this.#sender.encode(body, this);

@@ -73,8 +73,8 @@ export class WriteQueue {
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
-   * The present limit of `#inFlight`. A final refusal makes the queue resend all later writes, which are often refused too,
-   * for example beyond a quota. So such a refusal sets the limit to 1, and each answer raises it by 1.
+   * How many writes may currently be in flight. Drops to 1 when a write is refused permanently, and grows by 1 with each
+   * answer. Each such refusal resends all later writes, which is wasteful if they fail too, as with a full quota.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;

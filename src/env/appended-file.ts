@@ -1,15 +1,15 @@
 import { appendFile, closeSync, constants, openSync } from "node:fs";
 import { KvraftError, messageOf } from "../lib/error.ts";
 
-/** Appends text to a file outside of the event loop, without a sync. `done` gets the reason if that fails. */
+/** Appends text to a file asynchronously, without fsync. Calls `done` with an error message, or undefined on success. */
 export type Append = (text: string, done: (failure: string | undefined) => void) => void;
 
 const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
 const mode = 0o600;
 
 /**
- * Creates the file if it is missing, readable only by its owner. Each append opens the file anew, so another program may
- * move it away at any time. Throws INVALID_ARGUMENT if the file cannot be written. `setting` is for that message.
+ * Returns a function that appends to the file `path`. Creates a missing file with mode 0600. Each append reopens the file,
+ * so log rotation is safe. If the file is not writable, throws INVALID_ARGUMENT with the advice to correct `setting`.
  */
 export function appendTo(path: string, setting: string): Append {
   try {

@@ -83,7 +83,8 @@ export class BunDisk implements Disk {
   }
 
   remove(path: string, freeing: "now" | "soon" = "now"): void {
-    // The kernel frees the space of a removed file when its last descriptor is closed.
+    // Freeing a file's disk space is slow, and happens when its last descriptor is closed. For "soon", keep the file open
+    // while deleting it, and then close it asynchronously.
     const descriptor = freeing === "soon" ? openIfPossible(path) : undefined;
     try {
       attempt("remove", path, () => fs.rmSync(path, { force: true }));

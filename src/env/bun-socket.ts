@@ -8,7 +8,10 @@ import { certificateProblemOf, handshakeFailureOf, protocolProblemOf } from "./t
 
 export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
 
-/** After an upgrade to TLS, the plain socket goes on reporting the encrypted bytes and the close. They are ignored. */
+/**
+ * No-op callbacks for a TCP socket that was upgraded to TLS. Bun still fires its events, but only those of the new TLS
+ * socket matter.
+ */
 const ignored: SocketEvents = { onData() {}, onDrain() {}, onEnd() {}, onHandshake() {}, onClose() {} };
 
 /** The callbacks for Bun's native sockets. Each passes its event to the BunSocket of the connection. */
@@ -27,9 +30,9 @@ export class BunSocket implements Socket {
   isEncrypted = false;
   certificate: Certificate | undefined = undefined;
   #raw: RawSocket<SocketEvents>;
-  /** While set, this function gets the received bytes, and the handler gets none. */
+  /** While TLS is being detected or negotiated, received bytes go to this function instead of `#handler`. */
   #intercept: ((bytes: Bytes) => void) | undefined = undefined;
-  /** Set while a TLS handshake is under way. */
+  /** The callback for the result of the TLS handshake in progress. Undefined if there is none. */
   #handshakeEnded: ((isComplete: boolean, error: unknown) => void) | undefined = undefined;
   #handler: SocketHandler | undefined;
   /** Whether `terminate` was called. After that the handler gets only `closed`. */
@@ -42,7 +45,10 @@ export class BunSocket implements Socket {
   /** Whether a write has failed because the connection is broken. */
   #isLost = false;
   #isShutDown = false;
-  /** True after a partial `write`. With TLS, Bun also reports `drain` at other times, which is no sign of life. */
+  /**
+   * True after a partial `write`, until the next `drain`. Used to filter out the extra `drain` events that Bun fires with
+   * TLS, which the handler would mistake for proof that the peer is reading.
+   */
   #owesDrain = false;
 
   constructor(raw: RawSocket<SocketEvents>) {
@@ -101,7 +107,8 @@ export class BunSocket implements Socket {
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const rejectUnauthorized = !context.insecureSkipVerify;
     this.#handshakeEnded = (isComplete, error) => {
-      // For a certificate of another host, Bun reports a complete handshake as failed, also if it is not to verify.
+      // Bun reports a host name mismatch as a failed handshake even when verification is off. So without verification,
+      // having received the server's certificate also counts as success.
       const isAccepted = rejectUnauthorized
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());
@@ -124,18 +131,21 @@ export class BunSocket implements Socket {
         if (problem === undefined) this.#secured(context);
         else rejected(problem);
       };
-      // With `rejectUnauthorized`, Bun would close the connection, and the other side would never learn why.
+      // Reject bad certificates ourselves. With `rejectUnauthorized`, Bun would disconnect before we could send the reason.
       const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
       this.#upgrade(context, rules, { isServer: true, initialData: first });
     };
   }
 
-  /** Replaces the native socket by one with TLS. Bun's types lack the options of `side`, which its own node:tls uses. */
+  /**
+   * Upgrades `#raw` to TLS. `side` holds the server-side options of `upgradeTLS`, which Bun supports (its node:tls uses
+   * them) but omits from its type declarations.
+   */
   #upgrade(context: TlsContext, rules: Bun.TLSOptions, side: { isServer?: true; initialData?: Bytes }): void {
     const tls = { ...rules, secureContext: context.secureContext.context };
     const ended = this.#handshakeEnded;
     this.#intercept = () => {};
-    // Bun may report a failed handshake before `upgradeTLS` returns. The caller must not hear of it that early.
+    // Bun may report a failed handshake synchronously, inside `upgradeTLS`. Defer the callback to avoid reentrancy.
     const fail = (error: unknown) => void setImmediate(() => ended?.(false, error));
     this.#handshakeEnded = (_, error) => fail(error);
     this.#isInside = true;

@@ -53,7 +53,7 @@ const restMsMax = 50;
  * shared message counter.
  */
 const countedMs = 0.1;
-/** A worker collects its young garbage each time it has worked for this many ms. */
+/** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */
 const collectEveryMs = 50;
 
 const endMessage = "end";
@@ -253,8 +253,8 @@ class Server {
   }
 
   /**
-   * Collects young garbage after every `collectEveryMs` of work. A worker's I/O buffers lie outside the JavaScript
-   * heap, so hundreds of MB would pile up before the collector ran by itself. A full collection would take several ms.
+   * Runs a minor garbage collection after every `collectEveryMs` of work; a full one would take several ms. A worker's I/O
+   * buffers lie outside the JavaScript heap, so hundreds of MB would pile up before the collector ran by itself.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;

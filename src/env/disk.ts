@@ -8,8 +8,8 @@ import type { Bytes } from "../lib/bytes.ts";
  */
 export interface Disk {
   /**
-   * Creates the folder and its missing parents. An existing folder is not an error. All these folders are durable when
-   * this returns. With "private", only its owner may enter a new folder; an existing one keeps its permissions.
+   * Creates the folder and its missing parents, and makes them durable. An existing folder is not an error, and keeps its
+   * permissions. If `access` is "private", new folders get mode 0700.
    */
   createFolder(path: string, access?: "private"): void;
   /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
@@ -28,8 +28,8 @@ export interface Disk {
   /** Renames a file. The new name is durable only after `syncFolder`. */
   rename(from: string, to: string): void;
   /**
-   * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. With `freeing` set to
-   * "soon", the name goes at once, and the slow freeing of the space may continue beside the event loop.
+   * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. If `freeing` is "soon",
+   * the file disappears at once, but its disk space may be freed in the background, because that is slow.
    */
   remove(path: string, freeing?: "now" | "soon"): void;
   /** Makes all new names, renames and removals in this folder durable. */

@@ -18,13 +18,13 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
-  /** Only for metrics and the log. A simulated machine has neither. */
+  /** `usage` and `freeDiskBytes` report resource use, for metrics and logging only. The simulator omits both. */
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
-  /** Replaces argon2id. Set only where time is virtual. */
+  /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */
   readonly passwords?: Passwords;
-  /** Returns 32 unpredictable bits. They make the node's ids and secrets, and seed its other random numbers. */
+  /** Returns 32 unpredictable bits. Used to generate the node's ids and secrets, and to seed its pseudo-random numbers. */
   random32(): number;
 }

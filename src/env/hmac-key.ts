@@ -1,6 +1,6 @@
 import type { Bytes } from "../lib/bytes.ts";
 
-/** A secret key for HMAC-SHA-256 (RFC 2104). The field is private, so that no log and no inspection shows the secret. */
+/** A secret key for HMAC-SHA-256 (RFC 2104). It is kept in a private field, so logging this object does not reveal it. */
 export class HmacKey {
   readonly #secret: Bytes;
 
@@ -21,7 +21,7 @@ export class HmacKey {
   }
 }
 
-/** Compares in constant time. Bun's global `crypto` has the function, so node:crypto need not be loaded. */
+/** Compares two secrets in constant time. Uses Bun's global `crypto`, to avoid loading node:crypto. */
 function isSameSecret(one: Bytes, other: Bytes): boolean {
   return one.length === other.length && crypto.timingSafeEqual(one, other);
 }

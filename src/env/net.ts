@@ -36,17 +36,17 @@ export interface Socket {
   /** Closes the connection at once. Written bytes may be lost. */
   terminate(): void;
   /**
-   * Begins TLS on a dialled socket, and checks that the certificate of the other side is for `host`. Write nothing before
-   * `done` is called. After a failure, call `terminate`. Absent on a network without TLS.
+   * Starts a TLS handshake as the client, and verifies that the server's certificate is for `host`. Write nothing before
+   * `done` is called. After a failure, call `terminate`. Absent if this implementation does not support TLS.
    */
   startTls?(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void;
   /**
-   * Lets the other side of an accepted socket begin TLS. If its first bytes are no TLS, the handler gets them as they are,
-   * so check `isEncrypted`. If the handshake fails, or the certificate is wrong or missing, `rejected` is called and the
-   * handler never gets data: write a last message, and close. The caller sets the deadline.
+   * Performs the server side of a TLS handshake if the peer starts one. Plaintext from a peer that does not is passed to
+   * the handler, so check `isEncrypted`. If the handshake or the certificate check fails, calls `rejected` and delivers no
+   * data; the caller may then write an error message, and must close the socket. Has no timeout of its own.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
-  /** Whether the other side is the HTTP port of this process, which has checked the certificate of its own client. */
+  /** True for an in-memory connection from this process's HTTP server, which verifies client certificates itself. */
   readonly isInProcess?: boolean;
   /** Whether a TLS handshake has succeeded. */
   readonly isEncrypted?: boolean;

@@ -17,7 +17,7 @@ const waitingBytesMax = 256 * 1024;
 export class NodeSocket implements Socket {
   readonly remote: string;
   readonly #tcp: RawSocket;
-  /** `#tcp`, or the TLS socket on top of it. */
+  /** The socket to read and write: `#tcp` at first, and after `startTls` the TLS socket that wraps it. */
   #raw: RawSocket;
   #handler: SocketHandler | undefined;
   /** True after a partial `write`, until the handler's `drain` callback is called. */
@@ -50,7 +50,10 @@ export class NodeSocket implements Socket {
     raw.on("close", () => handler.closed(whyClosed(failure)));
   }
 
-  /** Call this only from the `accept` of `opened`. */
+  /**
+   * Upgrades the connection to TLS. Call it only inside the callback passed to `opened`, because `opened` attaches the
+   * event listeners right afterwards.
+   */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;
     const names = { host, ...(isIP(host) === 0 && { servername: host }) };

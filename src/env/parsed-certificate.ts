@@ -6,10 +6,10 @@ import type { Certificate, TlsContext } from "./tls.ts";
 const serverAuth = "1.3.6.1.5.5.7.3.1";
 const clientAuth = "1.3.6.1.5.5.7.3.2";
 
-/** A certificate that the runtime has parsed. */
+/** Implements `Certificate` by wrapping an `X509Certificate` of node:crypto. */
 export class ParsedCertificate implements Certificate {
   readonly x509: X509Certificate;
-  /** The context whose handshake has verified the certificate. Undefined for a certificate from a file. */
+  /** The TLS settings with which a handshake verified this certificate. Undefined if it was loaded from a file. */
   readonly verifiedBy: TlsContext | undefined;
 
   constructor(x509: X509Certificate, verifiedBy?: TlsContext) {
@@ -18,7 +18,7 @@ export class ParsedCertificate implements Certificate {
   }
 
   get name(): string | undefined {
-    // The legacy object has the subject by field. In the text `subject`, another field could imitate a common name.
+    // Use the parsed subject. Searching the string `x509.subject` is unsafe, because another field could contain "CN=".
     const name: unknown = this.x509.toLegacyObject().subject?.CN;
     return typeof name === "string" && name !== "" ? name : undefined;
   }
@@ -53,7 +53,7 @@ export class ParsedCertificate implements Certificate {
     }
   }
 
-  /** A certificate that lists no usages allows all. */
+  /** Whether the certificate permits this extended key usage. A certificate without that extension permits every usage. */
   #allows(usage: string): boolean {
     const usages: readonly string[] | undefined = this.x509.keyUsage;
     return usages?.includes(usage) ?? true;

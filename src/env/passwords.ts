@@ -1,12 +1,15 @@
-/** Hashes and checks passwords. Both take tens of ms, outside of the event loop. `done` is never called at once. */
+/** Hashes and verifies passwords on another thread, which takes tens of ms. `done` is always called asynchronously. */
 export interface Passwords {
   /** Calls `done` with a salted hash, or with undefined if there is not enough memory. */
   hash(password: string, done: (hash: string | undefined) => void): void;
-  /** Tells `done` whether `hash` was made from `password`; undefined if that could not be computed. */
+  /** Calls `done` with whether `password` matches `hash`, or with undefined if the check itself failed. */
   verify(password: string, hash: string, done: (isRight: boolean | undefined) => void): void;
 }
 
-/** argon2id on Bun's thread pool, with the costs that OWASP recommends. kv/users/user-change.ts accepts no other costs. */
+/**
+ * Hashes with argon2id on Bun's thread pool, using the cost parameters that OWASP recommends. They must match
+ * kv/users/user-change.ts, which rejects hashes with other parameters.
+ */
 export const argon2: Passwords = {
   hash(password, done) {
     const costs = { algorithm: "argon2id", memoryCost: 19_456, timeCost: 2 } as const;

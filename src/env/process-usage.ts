@@ -1,7 +1,7 @@
 import { readdirSync, statfsSync, statSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 
-/** What this process uses of its machine, and what it may use. A field is undefined when the system does not tell it. */
+/** The resource usage and limits of this process. A field is undefined if the operating system does not report it. */
 export interface ProcessUsage {
   /** Processor time of all threads, in user and in system mode. */
   readonly processorMs: number;
@@ -16,7 +16,7 @@ export interface ProcessUsage {
   readonly descriptors: number | undefined;
 }
 
-/** Never throws, not even when the process has no file descriptor left. */
+/** Measures the resource usage of this process. Never throws, even if the process has run out of file descriptors. */
 export function processUsage(): ProcessUsage {
   const { user, system } = process.cpuUsage();
   const memory = unlessItFails(() => process.memoryUsage());
@@ -27,7 +27,7 @@ export function processUsage(): ProcessUsage {
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
     memoryBytesMax: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-    // Since Linux 6.2 the size of this folder is the number of its entries. That saves listing thousands of sockets.
+    // Count the open descriptors. Since Linux 6.2, `stat` gives the count as the size, which is faster than listing them.
     descriptors: unlessItFails(() => statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length),
   };
 }

@@ -35,7 +35,7 @@ const wholePayloadMax = pageBytes - 35;
 const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
 /** The payload bytes in an SQLite overflow page. Its first 4 bytes hold the number of the next overflow page. */
 const furtherBytes = pageBytes - 4;
-/** One system call reads at most so many overflow pages. They fit into the processor's cache. */
+/** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
 
 export class SqliteBlocks {
@@ -304,7 +304,7 @@ function newMemory(bytes: number): Bytes {
 
 let overflowMemory: Bytes | undefined;
 
-/** Returns memory that is valid until the next call. */
+/** Returns a shared scratch buffer for reading overflow pages. The next call reuses the same memory. */
 function lendOverflowMemory(bytes: number): Bytes {
   overflowMemory ??= new Uint8Array(overflowPagesMax * pageBytes);
   return overflowMemory.subarray(0, bytes);

@@ -20,7 +20,7 @@ export interface FoundBlock {
   readonly bytes: Bytes;
 }
 
-/** The size of a page of the file, in bytes. */
+/** The SQLite page size of a table file, in bytes. */
 export const pageBytes = 4096;
 /** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
 export const pageBlockBytes = 4056;

@@ -10,7 +10,7 @@ type Part = keyof typeof nouns;
 const parts = Object.keys(nouns) as Part[];
 type Texts = { readonly [Key in Part]?: string };
 
-/** Each part is the path of a PEM file, or the PEM text itself. */
+/** The TLS settings to load. `cert`, `key`, `ca` and `crl` are each the path of a PEM file, or the PEM text itself. */
 export type TlsSources = { readonly [Key in Part]?: string | Bytes | undefined } & {
   readonly clientAuth?: ClientAuth;
   readonly insecureSkipVerify?: boolean | undefined;
@@ -24,20 +24,20 @@ const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
   .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
   .join(":");
 
-/** Makes a `TlsContext` from PEM files, and a new one when their content has changed. */
+/** Loads a `TlsContext` from PEM files. `reload` replaces it if the files have changed. */
 export class TlsFiles implements ReloadableTls {
   context: TlsContext;
-  /** What the next `reload` reads. */
+  /** The PEM files and TLS settings to load. A change takes effect at the next `reload`. */
   sources: TlsSources;
   readonly #problemOf: (own: Certificate) => string | undefined;
   readonly #listeners: (() => void)[] = [];
   #texts: Texts;
-  /** The bytes of the revocation lists of `context`. Undefined until `isWithdrawn` needs them. */
+  /** A cache for `isWithdrawn`: the certificate revocation lists, decoded from PEM and concatenated. Filled on first use. */
   #revoked: Buffer | undefined;
 
   /**
-   * Throws a KvraftError (CONFIG) that names the file that cannot be used. `problemOf` may refuse the certificate of
-   * this side, now and at each reload.
+   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of our own
+   * certificate, run at each load: it returns an error text to reject the certificate.
    */
   constructor(sources: TlsSources, problemOf: (own: Certificate) => string | undefined = () => undefined) {
     this.sources = sources;
@@ -46,7 +46,9 @@ export class TlsFiles implements ReloadableTls {
     this.context = this.#contextOf(this.#texts);
   }
 
-  /** Reads the files again, and returns whether they have changed. Throws like the constructor, and then changes nothing. */
+  /**
+   * Rereads the PEM files, and returns whether they have changed. If one is unusable, throws and keeps the old `context`.
+   */
   reload(): boolean {
     const texts = this.#read();
     const isSameRule = (this.sources.clientAuth ?? "none") === this.context.clientAuth;
@@ -71,7 +73,8 @@ export class TlsFiles implements ReloadableTls {
     if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
     const authorities = this.context.authorities as readonly ParsedCertificate[];
     if (!authorities.some((authority) => x509.checkIssued(authority.x509))) return true;
-    // A list holds the serial number of each revoked certificate. A match by chance only causes a new handshake.
+    // Instead of parsing the revocation lists, search their bytes for the certificate's serial number. A false match is
+    // harmless: it only forces a reconnect.
     this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
     const digits = x509.serialNumber;
     return this.#revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex"));
@@ -104,7 +107,7 @@ export class TlsFiles implements ReloadableTls {
       requestCert: clientAuth !== "none",
       minVersion: "TLSv1.2",
       ciphers,
-      // A resumed session skips the check of the certificate, which may have expired meanwhile.
+      // Disable TLS session tickets: a resumed session would skip verifying a certificate that may have expired since.
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
     };
     const secureContext = this.#attempt("cert", () => nodeTls().createSecureContext(options));
@@ -156,7 +159,10 @@ export class TlsFiles implements ReloadableTls {
   }
 }
 
-/** Returns `source` if it is a path. A text that may be a private key is never a path, because messages show paths. */
+/**
+ * Returns `source` if it is a file path, otherwise undefined. Anything that looks like PEM or long base64 is not treated as
+ * a path, so that an error message cannot print a private key as a file name.
+ */
 function pathOf(source: string | Bytes | undefined): string | undefined {
   return typeof source === "string" && !/-----|\n|^[\w+/=]{150,}$/.test(source) ? source : undefined;
 }

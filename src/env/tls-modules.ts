@@ -1,6 +1,6 @@
 import { createRequire } from "node:module";
 
-/** Loads node:tls at its first use. A process without TLS saves the time and the memory. */
+/** Loads node:tls lazily, to save startup time and memory in processes that do not use TLS. */
 export function nodeTls(): typeof import("node:tls") {
   return createRequire(process.execPath)("node:tls");
 }

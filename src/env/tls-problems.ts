@@ -4,7 +4,7 @@ import type { HandshakeFailure } from "./tls.ts";
 
 const unknownCa = "is not signed by a trusted CA; check that both sides use the same CA";
 
-/** What is wrong with a certificate, by the error code of OpenSSL and BoringSSL. Each text follows "the certificate". */
+/** Error texts by OpenSSL or BoringSSL error code. Each completes a sentence that begins with "the certificate". */
 const certificateProblems: Readonly<Record<string, string>> = {
   CERT_HAS_EXPIRED: "has expired, or its CA has; issue a new one",
   CERT_NOT_YET_VALID: "is not valid yet; check the clocks of both machines",
@@ -21,12 +21,12 @@ const certificateProblems: Readonly<Record<string, string>> = {
   CRL_HAS_EXPIRED: "cannot be checked, because the revocation list has expired; renew the file crl",
 };
 
-/** Says why the verification of a certificate has failed. The text follows "the certificate". */
+/** Explains a certificate verification error. The result completes a sentence that begins with "the certificate". */
 export function certificateProblemOf(error: unknown): string {
   return certificateProblems[codeOf(error) ?? ""] ?? `cannot be verified: ${messageOf(error)}`;
 }
 
-/** Says why the handshake of a dial to `host` has failed. */
+/** Converts the error from a failed TLS handshake with the server `host` into a readable explanation. */
 export function handshakeFailureOf(error: unknown, host: string): HandshakeFailure {
   const code = codeOf(error) ?? "";
   if (isHangUp(error)) return { text: "it closed the connection during the TLS handshake", isRefusal: false };

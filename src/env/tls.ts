@@ -1,4 +1,4 @@
-/** The types of TLS. They name nothing of Bun or Node.js, so that every room and every user of the library can use them. */
+/** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
 import type { Bytes } from "../lib/bytes.ts";
 
 /** Whether a listener asks for a certificate, and whether it refuses a connection without one. */
@@ -8,21 +8,21 @@ export type ClientAuth = "none" | "optional" | "required";
 export interface Certificate {
   /** The common name (CN) of the subject. Undefined unless the subject has exactly one. */
   readonly name: string | undefined;
-  /** The host names and IP addresses of the certificate, for messages. */
+  /** The host names and IP addresses for which the certificate was issued, to show in log and error messages. */
   readonly hosts: readonly string[];
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
   /** Whether a server may use the certificate. False for the certificate of a client. */
   readonly isForServers: boolean;
-  /** Whether the certificate may be shown by the side that dials. */
+  /** Whether the certificate may be used as a TLS client certificate. */
   readonly isForClients: boolean;
   /** Whether the certificate was issued for this host name, IP address or name of a member. */
   covers(name: string): boolean;
 }
 
-/** The certificates and rules of one side of a TLS connection. A context never changes. */
+/** The certificates and settings for one side of a TLS connection. Immutable: a reload creates a new object. */
 export interface TlsContext {
-  /** The PEM texts, in the form that node:tls takes. */
+  /** The certificates, private key and protocol settings, as options for node:tls. */
   readonly options: {
     readonly cert?: string;
     readonly key?: string;
@@ -36,44 +36,50 @@ export interface TlsContext {
   /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */
   readonly secureContext: { readonly context: unknown };
   readonly clientAuth: ClientAuth;
-  /** Whether a dial accepts every certificate. */
+  /** If true, outgoing connections do not verify the server's certificate. */
   readonly insecureSkipVerify: boolean;
-  /** The certificate that this side shows. */
+  /** Our own certificate, which is presented to the peer in the handshake. */
   readonly own: Certificate | undefined;
   readonly authorities: readonly Certificate[];
 }
 
 /** A `TlsContext` that is replaced when its files change. */
 export interface ReloadableTls {
-  /** The context for the next connection. */
+  /** The current TLS certificates and settings, to use for new connections. */
   readonly context: TlsContext;
   /** Calls `run` after each replacement of the context. */
   onChange(run: () => void): void;
   /**
-   * Whether the certificate of an open connection may have been revoked, or its CA removed, since its handshake. Close
-   * such a connection. The answer errs towards true: the next handshake decides.
+   * Whether a peer's certificate may have been revoked, or its CA removed, since the handshake. If so, close the
+   * connection. A false positive is harmless: the peer reconnects, and the new handshake verifies the certificate.
    */
   isWithdrawn(certificate: Certificate): boolean;
 }
 
-/** Why a TLS handshake of a dial has failed. `isRefusal` is false when only the connection broke. */
+/**
+ * Why an outgoing TLS handshake failed. `isRefusal` is true for a certificate or protocol error, and false for a lost
+ * connection.
+ */
 export interface HandshakeFailure {
   readonly text: string;
   readonly isRefusal: boolean;
 }
 
-/** `beginsTls` needs this many bytes. */
+/** How many bytes of a new connection `beginsTls` needs to recognize a TLS handshake. */
 export const tlsStartBytes = 3;
 
 /**
- * Whether these first bytes of a connection are a handshake record of TLS 1.0 to 1.3. No first frame of kvraft begins
- * like that: its length would be over 65,536 bytes.
+ * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). They cannot be confused with kvraft's own
+ * handshake: read as a frame length, they exceed 65,536, which is too long for a hello.
  */
 export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;
 }
 
-/** Returns why an open connection with this certificate must end after a reload, or undefined. */
+/**
+ * Rechecks the peer's certificate on an open connection after the TLS files were reloaded. Returns the reason to close the
+ * connection, or undefined if it may stay open.
+ */
 export function problemOfTrust(
   files: ReloadableTls | undefined,
   certificate: Certificate | undefined,

@@ -19,7 +19,7 @@ export function crc32Between(bytes: Bytes, start: number, end: number, seed: num
     : portableCrc32(bytes, seed, start, end);
 }
 
-/** Up to this many bytes, JavaScript is faster than the native function, which needs a view (`subarray`) of the range. */
+/** Up to this many bytes, a CRC in JavaScript is faster than allocating a `subarray` and calling the native CRC. */
 const shortBytesMax = 96;
 
 /**

@@ -182,7 +182,7 @@ export class ByteWriter {
   #grow(count: number): void {
     const wanted = this.#length + count;
     if (wanted <= this.#bytes.length) return;
-    // A few bytes often follow a large value. Leave room for them, or they would cause a copy of the value.
+    // Add about 0.1% of spare room, so that appending a few bytes after a large value does not reallocate again.
     const grown = new Uint8Array(Math.max(wanted + (count >>> 10), this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
@@ -287,7 +287,7 @@ export class ByteReader {
     return length === 0 ? emptyBytes : this.raw(length);
   }
 
-  /** Like `bytes`, but returns a copy. For a short string, such as a key, this is faster than a view. */
+  /** Reads a length-prefixed byte string into a new buffer. For short ones, such as keys, a copy is faster than a view. */
   copiedBytes(): Bytes {
     const length = this.skip();
     return copyBetween(this.source, this.#offset - length, this.#offset);

@@ -1,8 +1,8 @@
 import { assert } from "./assert.ts";
 
-/** A first-in, first-out queue in a ring. Unlike an array, it allocates no memory while its length stays about the same. */
+/** A FIFO queue in a growing ring buffer. Unlike an array, it allocates no memory while its length stays about the same. */
 export class Queue<Item> {
-  /** The length is a power of two. Unused places are undefined. */
+  /** The ring buffer. Its length is always a power of two, and empty slots hold undefined. */
   #ring: (Item | undefined)[] = [undefined, undefined];
   #head = 0;
   #length = 0;
@@ -19,7 +19,7 @@ export class Queue<Item> {
     return this.#ring[this.#placeOf(this.#length - 1)];
   }
 
-  /** Returns an item. Position 0 is the first one. Requires a position below `length`. */
+  /** Returns the item at `position`, where 0 is the front of the queue. `position` must be less than `length`. */
   at(position: number): Item {
     return this.#ring[this.#placeOf(position)]!;
   }
@@ -29,14 +29,14 @@ export class Queue<Item> {
     this.#ring[this.#placeOf(this.#length++)] = item;
   }
 
-  /** Removes and returns the first item. Requires that there is one. */
+  /** Removes and returns the first item. The queue must not be empty. */
   shift(): Item {
     const item = this.#take(this.#head);
     this.#head = this.#placeOf(1);
     return item;
   }
 
-  /** Removes and returns the last item. Requires that there is one. */
+  /** Removes and returns the last item. The queue must not be empty. */
   pop(): Item {
     return this.#take(this.#placeOf(this.#length - 1));
   }

@@ -87,7 +87,7 @@ export interface LinkOptions {
  * loop, and nothing while too many requests have no answer.
  */
 export class ByteLink implements SocketHandler {
-  /** While this is set, the link counts its bytes there. */
+  /** Optional counters for metrics. The link adds the bytes that it sends and receives to them. */
   traffic: Traffic | undefined = undefined;
   /** `host:port` of the peer. */
   readonly remote: string;

@@ -1,13 +1,13 @@
 import type { Bytes } from "../lib/bytes.ts";
 import type { PendingCall } from "./pending-calls.ts";
 
-/** Holds back the calls of a `ClientEnd` until its connection is prepared for them, for example by a login. */
+/** A hook that delays the requests of a `ClientEnd` until the connection is ready, for example until it has logged in. */
 export interface CallGate {
   /**
-   * Called before a request is sent. True makes the call wait. The gate must then call `ClientEnd.release`, but not before
-   * this method has returned.
+   * Called before a request is sent. Return true to delay it, and later call `ClientEnd.release` to send it. Do not call
+   * `release` from inside this method.
    */
   holds(call: PendingCall): boolean;
-  /** Called with each reply. True drops the reply and sends the request again, within the time limit of the call. */
+  /** Called with each reply. Return true to discard the reply and resend the request. The call keeps its deadline. */
   repeats(call: PendingCall, reply: Bytes): boolean;
 }

@@ -80,7 +80,7 @@ export class ClientEnd {
   readonly address: Address;
   /** Called when the connection has become silent: several checks in a row have found no sign of life from the peer. */
   onSilent: () => void = () => {};
-  /** Set by a client that logs in. */
+  /** Delays requests until the connection has logged in. Undefined if the client does not log in. */
   gate: CallGate | undefined = undefined;
   #cluster: ExpectedCluster | undefined = undefined;
   readonly #name: string;
@@ -150,7 +150,10 @@ export class ClientEnd {
       this.disconnect(foreignText(this.#name, this.#reply.clusterId, cluster));
   }
 
-  /** Whether the last dial found nothing on the port or failed for its credentials, and no dial has ever succeeded. */
+  /**
+   * True if this `ClientEnd` has never connected, and its last attempt found the port closed or failed a TLS or cluster key
+   * check.
+   */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
   }
@@ -159,7 +162,7 @@ export class ClientEnd {
     return this.#env.net.credentials;
   }
 
-  /** Uses these credentials from now on. Drops a connection that was made with others, or without any. */
+  /** Sets the TLS settings and cluster keys for connecting. If they have changed, drops the current connection. */
   useCredentials(credentials: DialCredentials): void {
     if (credentials === this.credentials) return;
     this.#env = { clock: this.#env.clock, net: withCredentials(this.#env.net, credentials) };
@@ -215,7 +218,7 @@ export class ClientEnd {
     this.#connection!.ping();
   }
 
-  /** Makes the present connection count its bytes, and measure the round trips of its pings. */
+  /** Enables metrics on the current connection: byte counts go to `traffic`, and ping times to `roundTrips`. */
   measure(traffic: Traffic, roundTrips: Histogram | undefined): void {
     if (this.#connection === undefined) return;
     this.#connection.link.traffic = traffic;
@@ -265,7 +268,7 @@ export class ClientEnd {
     else this.#dial(this.#connectTimeoutMs);
   }
 
-  /** Sends the calls that `gate` has held back. With `refusal`, they get that result instead. */
+  /** Sends the calls that `gate` has delayed. If `refusal` is given, fails them with that result instead. */
   release(refusal?: CallResult): void {
     if (refusal !== undefined) for (const call of this.#calls.takeWhere(false)) call.resolve(refusal);
     else if (this.isReady) this.#sendWaiting(this.#connection!);

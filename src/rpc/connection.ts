@@ -27,7 +27,7 @@ export interface ConnectionOwner<Context> {
    * effect.
    */
   frame(connection: Connection<Context>, frame: Frame): void;
-  /** Called while a large frame arrives. After true, the frame is skipped, and never reaches `frame`. */
+  /** Called when a large frame has partly arrived. Return true to discard the frame without buffering the rest of it. */
   refuseLarge?(connection: Connection<Context>, method: number, requestId: number): boolean;
   /** Called when the output backlog has drained, so that the owner may produce replies again. See `isBacklogged`. */
   hasRoomAgain?(connection: Connection<Context>): void;
@@ -53,19 +53,19 @@ export class Connection<Context = unknown> implements LinkOwner {
   hello: Hello | undefined = undefined;
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
-  /** What TLS has found out about the peer. */
+  /** The socket's security properties: whether it is encrypted or in-process, and the peer's verified certificate. */
   readonly socket: Pick<Socket, "isEncrypted" | "isInProcess" | "certificate">;
-  /** The cluster key that the peer has proven to know. */
+  /** The cluster key (a shared secret) with which the peer authenticated in the handshake. Undefined if it used none. */
   key: ClusterKey | undefined = undefined;
 
-  /** While this is set, the connection adds the time from a ping to its pong there. */
+  /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
-  /** The oldest ping without a pong, if the connection measures round trips. */
+  /** The number and send time of the oldest unanswered ping. Tracked only if `roundTrips` is set. */
   #timedPing: { readonly number: number; readonly atMs: number } | undefined = undefined;
   readonly #clock: Clock;
   readonly #parser = new FrameParser(helloBytesMax);
   #isEstablished = false;
-  /** How many bytes of a refused frame have not arrived yet. */
+  /** How many more incoming bytes to discard, because they belong to a frame that `refuseLarge` has rejected. */
   #skippedBytes = 0;
   /** Whether the frame that is being written is a reply. */
   #isReply = false;
@@ -144,7 +144,7 @@ export class Connection<Context = unknown> implements LinkOwner {
     this.link.end(this.#isReply);
   }
 
-  /** Queues a frame with a finished body, unless the connection is closing. */
+  /** Queues a frame whose body is already encoded. Does nothing if the connection is closing. */
   queue(kind: FrameKind, method: number, body: Bytes): void {
     const output = this.begin(kind, method, 0);
     if (output === undefined) return;

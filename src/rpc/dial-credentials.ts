@@ -6,19 +6,22 @@ import type { ClusterKeys } from "./key-proof.ts";
 
 /** How the side that dials proves its identity, and checks the identity of the other side. */
 export interface DialCredentials {
-  /** Returns the context for the next dial. Absent without TLS. */
+  /** Returns the current TLS certificates and settings; called for each new connection. Absent if TLS is off. */
   readonly tls?: (() => TlsContext) | undefined;
   readonly keys?: ClusterKeys | undefined;
-  /** Called with each authenticated answer to a hello. Returns why the answer must not be believed, or undefined. */
+  /**
+   * An extra check of the server's handshake reply, run after the TLS and cluster key checks. Returns an error text to
+   * reject the server, or undefined to accept it.
+   */
   readonly check?: <Context>(connection: Connection<Context>, reply: HelloReply) => string | undefined;
 }
 
-/** A network that carries credentials. Every dial on it uses them, so no caller can forget them. */
+/** A `Dialer` with credentials attached. `dial` applies them to every connection, so callers cannot forget to pass them. */
 export interface SecuredDialer extends Dialer {
   readonly credentials?: DialCredentials | undefined;
 }
 
-/** Returns the same network with other credentials, or with none. */
+/** Returns a dialer that connects through `net`, but uses `credentials` instead of any that `net` has. */
 export function withCredentials(net: Dialer, credentials: DialCredentials | undefined): SecuredDialer {
   return { connect: (...dial) => net.connect(...dial), credentials };
 }

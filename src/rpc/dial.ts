@@ -79,7 +79,10 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #connection: Connection<Context> | undefined = undefined;
   #isDone = false;
   #helloBytes = emptyBytes;
-  /** Set when the challenge has arrived. `proof` is that of the listener. */
+  /**
+   * The state of the cluster key authentication (key-proof.ts). Undefined until the server's challenge arrives. `proof` is
+   * the HMAC that the server sends afterwards.
+   */
   #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 
   constructor(
@@ -176,7 +179,10 @@ class Dial<Context> implements ConnectionOwner<Context> {
     connection.flush();
   }
 
-  /** Answers the challenge of the listener, or keeps its proof. Returns false for a frame that is neither. */
+  /**
+   * Handles a frame of the cluster key authentication (key-proof.ts): answers the server's challenge, or stores the
+   * server's proof to verify later. Returns false for any other frame.
+   */
   #takeKeyMessage(connection: Connection<Context>, frame: Frame): boolean {
     const key = this.#net.credentials?.keys?.all[0];
     if (key === undefined || frame.kind !== frameKind.helloReply) return false;
@@ -193,7 +199,7 @@ class Dial<Context> implements ConnectionOwner<Context> {
     return true;
   }
 
-  /** Returns why the answer to the hello may come from a stranger, or undefined. */
+  /** Authenticates the server's handshake reply. Returns an error text on failure, otherwise undefined. */
   #doubtAbout(connection: Connection<Context>, reply: HelloReply, body: Bytes): string | undefined {
     const { keys, check } = this.#net.credentials ?? {};
     if (keys !== undefined) {
@@ -205,7 +211,10 @@ class Dial<Context> implements ConnectionOwner<Context> {
     return check?.(connection, reply);
   }
 
-  /** Ends the dial without a `reply`: a stranger's answer must not make this node believe that it was removed. */
+  /**
+   * Fails the dial because authentication failed. The outcome omits the server's reply, which may be forged: it could, for
+   * example, claim that this node was removed from the cluster.
+   */
   #distrust(text: string): void {
     this.#drop(text);
     this.#finish({ ok: false, reason: "refused", kind: "credentials", text });

@@ -83,7 +83,7 @@ export function endFrame(output: ByteWriter, start: number): void {
   output.setU32(start + 4, crc32Between(output.memory, start + 8, output.length, crcSeed(length)));
 }
 
-/** The letters "HTTP", read as the length of a frame. */
+/** The bytes "HTTP" as a little-endian u32. A frame that seems to have this length is really an HTTP response. */
 const httpAnswerStart = 0x50545448;
 
 /**
@@ -226,14 +226,17 @@ export class FrameParser {
     return unread;
   }
 
-  /** Describes the incomplete frame, if at least `bytesMin` bytes of it are collected. Its checksum is not verified. */
+  /**
+   * Returns the header fields of the partly received frame, and how many bytes are missing. Returns undefined until
+   * `bytesMin` bytes have arrived. The fields are not yet verified by the checksum.
+   */
   incomplete(bytesMin: number): { method: number; requestId: number; missingBytes: number } | undefined {
     if (this.#partialLength < bytesMin) return undefined;
     const missingBytes = frameHeaderBytes + readU32(this.#partial, 0) - this.#partialLength;
     return { method: this.#partial[9]!, requestId: readU32(this.#partial, 12), missingBytes };
   }
 
-  /** Frees all memory, and forgets the incomplete frame. A further chunk has to begin with a frame. */
+  /** Discards all buffered input, including a partly received frame. The next chunk must start at a frame boundary. */
   drop(): void {
     this.#release();
     this.#partial = noBytes;
@@ -257,8 +260,8 @@ const noBytes: Bytes = new Uint8Array(0);
 const growth = 4;
 
 /**
- * Returns the size of the buffer for `arrived` bytes of a frame: the whole length, a quarter, a sixteenth, and so on. So
- * all growth together copies at most a third of the frame.
+ * Returns the buffer size for a frame of `total` bytes, of which `arrived` have been received. The sizes are `total`,
+ * `total` / 4, `total` / 16 and so on, so the copies made while growing add up to at most a third of the frame.
  */
 function capacityFor(arrived: number, total: number): number {
   let capacity = total;

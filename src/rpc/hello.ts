@@ -98,9 +98,12 @@ export interface Hello {
    * formed.
    */
   readonly start?: ProcessStart;
-  /** Random bytes that ask for a proof of the cluster key. */
+  /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
-  /** The `host:port` that the sender has dialled. It keeps a stranger there from passing a proof on to a member. */
+  /**
+   * The `host:port` that the sender dialled; sent only with `nonce`. The receiver checks that this is its own address, so
+   * that an attacker at another address cannot relay the handshake to it.
+   */
   readonly to?: string;
 }
 

@@ -7,11 +7,13 @@
  *              <-- Raft.Proof     = HMAC-SHA-256(key, "kvraft accept" hello challenge helloReply)
  *              <-- helloReply
  *
- * The three frames in the middle have the kind hello or helloReply, too, and differ by their method.
+ * Challenges and proofs use the frame kinds `hello` (-->) and `helloReply` (<--); the frame's `method` identifies them.
+ * A nonce is 16 random bytes. Each input of the HMAC is prefixed with its length, a varint.
  *
- * A nonce is 16 random bytes. Each part under the HMAC follows its length, a varint. A proof holds a new nonce of each side,
- * so it is useless on another connection. The two labels keep a proof from being sent back. The dialler proves first, so a
- * stranger that dials gets nothing to guess the key from. The listener proves with the key that the dialler has used.
+ * - Each proof covers a fresh nonce from both sides, so it cannot be replayed on another connection.
+ * - The labels "kvraft dial" and "kvraft accept" differ, so a proof cannot be reflected to its sender.
+ * - The dialler sends its proof first, so an attacker who connects gets no HMAC for guessing the key offline.
+ * - A listener with several keys signs with the one that the dialler used.
  */
 import { type Bytes, toUtf8 } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
@@ -19,12 +21,12 @@ import { ByteWriter } from "../lib/codec.ts";
 export interface ClusterKey {
   /** Returns the HMAC-SHA-256 of `message`. */
   sign(message: Bytes): Bytes;
-  /** Whether `proof` is the HMAC of `message`. The time that this takes tells nothing about the right proof. */
+  /** Whether `proof` is the HMAC of `message`. Compares in constant time, to prevent timing attacks. */
   hasSigned(message: Bytes, proof: Bytes): boolean;
 }
 
 export interface ClusterKeys {
-  /** A dial uses the first key. A listener accepts each. Never empty. */
+  /** The configured cluster keys, at least one. Outgoing connections use the first; incoming ones may use any. */
   readonly all: readonly ClusterKey[];
   /** Returns `nonceBytes` bytes that nobody can predict. */
   newNonce(): Bytes;
@@ -32,18 +34,18 @@ export interface ClusterKeys {
 
 export const nonceBytes = 16;
 
-/** The bodies of the first two frames of a connection. */
+/** The encoded hello and the server's challenge. Both sides sign these bytes to prove that they know the cluster key. */
 export interface Exchange {
   readonly hello: Bytes;
   readonly challenge: Bytes;
 }
 
-/** Returns the bytes that the dialler signs. */
+/** Returns the message that the connecting side signs to prove that it knows the cluster key. */
 export function dialMessage({ hello, challenge }: Exchange): Bytes {
   return joined("kvraft dial", hello, challenge);
 }
 
-/** Returns the bytes that the listener signs. */
+/** Returns the message that the accepting side signs to prove that it knows the cluster key. */
 export function acceptMessage({ hello, challenge }: Exchange, helloReply: Bytes): Bytes {
   return joined("kvraft accept", hello, challenge, helloReply);
 }

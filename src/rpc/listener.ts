@@ -73,7 +73,7 @@ export interface ListenerOptions {
    * for connecting to the wrong port suggests this address.
    */
   readonly otherRoleAddress?: string;
-  /** Default: no TLS, and any process may connect as a peer. */
+  /** The TLS and cluster key requirements of this port. Default: no TLS, and any process may connect as a peer. */
   readonly security?: PortSecurity;
   readonly helloTimeoutMs?: number;
   /** Returns how many clients may be connected. This is a function because the number may change while the server runs. */
@@ -209,7 +209,7 @@ export class Listener<Context = unknown> {
     return this.#closing.promise;
   }
 
-  /** Takes a new connection: from the port, or from inside of this process. */
+  /** Registers a new connection and waits for its handshake. `socket` is an accepted TCP socket or an in-process one. */
   accept(socket: Socket): SocketHandler {
     const connection = new Connection<Context>(this.#env.clock, socket, this.#beforeHello, this.#linkOptions);
     const timeoutMs = this.#options.helloTimeoutMs ?? helloTimeoutMs;
@@ -291,7 +291,10 @@ export class Listener<Context = unknown> {
     else if (!this.#guard.challenge(connection, hello, frame)) this.#greet(connection, hello);
   }
 
-  /** Tells a server that wants to join where peers connect. An empty address means this port. */
+  /**
+   * Answers a `locate` handshake, in which a joining server asks for this node's peer address, and closes the connection.
+   * The address goes in the reply's `leader` field; empty means "use this port".
+   */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;
     const text = "it has asked for the port for members";
@@ -323,12 +326,12 @@ export class Listener<Context = unknown> {
     // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
     // reason.
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
-    // While a cluster forms, a faster member dials too early. That is normal, and that member logs it.
+    // Do not log `state` (not ready) refusals: they are normal while a cluster forms, and the refused member logs them.
     else if (code !== "state") this.#lines.tell(line, text);
     connection.close(text, "refused");
   }
 
-  /** Lets the owner decide about a connection that has shown all credentials that this port demands. */
+  /** Finishes the handshake after the credentials were checked. `ListenerOwner.greet` accepts or refuses the connection. */
   #greet(connection: Connection<Context>, hello: Hello): void {
     this.#connections.get(connection)?.cancel();
     const { isMember, ...greeting } = this.#owner.greet(hello, connection);
@@ -417,7 +420,7 @@ export class Listener<Context = unknown> {
   }
 }
 
-/** Returns a refusal that tells nothing about this node and its cluster. */
+/** Builds a handshake refusal. The node id, cluster id and leader are left blank, so that it is safe to send to anyone. */
 export function refuse(code: RefusalCode, text: string): Greeting {
   return {
     refusal: { code, text },

@@ -8,17 +8,20 @@ import type { Hello, HelloRole } from "./hello.ts";
 import { acceptMessage, type ClusterKeys, dialMessage, type Exchange } from "./key-proof.ts";
 import { method } from "./method.ts";
 
-/** What a connection has to prove to a listener. */
+/** The authentication that a listener requires of incoming connections: TLS, a cluster key, both or neither. */
 export interface PortSecurity {
-  /** Connections of `role` must use TLS. On a port for both roles, peers connect without it. */
+  /** Requires TLS for connections with the given `role`. If clients and peers share a port, only the clients use TLS. */
   readonly tls?: { readonly files: ReloadableTls; readonly role: HelloRole } | undefined;
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
-  /** The `host:port` at which peers find this server. A proof of a key counts only in a dial to this address. */
+  /**
+   * This server's `host:port` for peers. A peer that authenticates with a cluster key must have dialled exactly this
+   * address, which prevents relay attacks.
+   */
   readonly address?: string;
 }
 
-/** Checks the credentials of the connections of one listener, before the owner of the listener hears of them. */
+/** Checks TLS and the cluster key on a listener's incoming connections, before they are passed to the `ListenerOwner`. */
 export class PortGuard<Context> {
   readonly #security: PortSecurity;
   readonly #exchanges = new WeakMap<Connection<Context>, Exchange>();
@@ -33,7 +36,10 @@ export class PortGuard<Context> {
     if (tls !== undefined) socket.acceptTls?.(tls.files.context, rejected);
   }
 
-  /** Returns why the connection lacks the credentials for this hello, or undefined. */
+  /**
+   * Checks a connection and its hello against this port's TLS and cluster key settings. Returns an error text on a
+   * mismatch, otherwise undefined.
+   */
   problemOf({ socket }: Connection<Context>, { role, nonce, to }: Hello): string | undefined {
     const { tls, keys, address } = this.#security;
     if (tls?.role === role && socket.isEncrypted !== true)
@@ -50,7 +56,7 @@ export class PortGuard<Context> {
     return `the ${side} server has no cluster key, and the other has one; give all members the same clusterKey`;
   }
 
-  /** Sends a challenge if the sender of the hello has to prove a key. Returns whether it did. */
+  /** Sends a random challenge if the connecting side must authenticate with a cluster key. Returns whether one was sent. */
   challenge(connection: Connection<Context>, { role }: Hello, frame: Frame): boolean {
     const { keys } = this.#security;
     if (keys === undefined || role !== "peer") return false;
@@ -61,7 +67,10 @@ export class PortGuard<Context> {
     return true;
   }
 
-  /** Checks the answer to the challenge. Returns why it is refused, or undefined. Throws DecodeError for another frame. */
+  /**
+   * Verifies the peer's proof: the HMAC with which it answers the challenge. Returns an error text if no cluster key
+   * matches, otherwise undefined. Throws DecodeError if `frame` is not a proof.
+   */
   problemOfProof(connection: Connection<Context>, frame: Frame): string | undefined {
     const exchange = this.#exchanges.get(connection);
     if (exchange === undefined || frame.kind !== frameKind.hello || frame.method !== method.proof)
@@ -72,7 +81,10 @@ export class PortGuard<Context> {
     return "the proof of the cluster key is wrong; the first clusterKey of each member must be listed by all others";
   }
 
-  /** Queues this side's proof for `helloReply`, if the other side has proven a key. */
+  /**
+   * Authenticates this server to the peer: queues an HMAC over the handshake, including `helloReply`. Does nothing unless
+   * the peer has already authenticated with a cluster key.
+   */
   prove(connection: Connection<Context>, helloReply: Bytes): void {
     const exchange = this.#exchanges.get(connection);
     if (exchange === undefined || connection.key === undefined) return;

@@ -3,15 +3,18 @@ import { rateLimitedLinesMax, rateLimitedLinesMs } from "./wire-limits.ts";
 
 /**
  * Logs events that anybody on the network can cause, at a limited rate so that the log cannot fill the disk. In each window
- * of `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total. After the window
- * it writes each reason's last left-out line, with the number of the others.
+ * of `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total. When the window
+ * ends, it summarizes the suppressed lines of each reason as "<last line> (and N more)".
  */
 export class RateLimitedLog {
   readonly #clock: Clock;
   readonly #log: (line: string) => void;
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
-  /** By reason. The reasons beyond `rateLimitedLinesMax` share the empty key. */
+  /**
+   * For each reason, the last suppressed log line and how many more were suppressed. Once a time window has
+   * `rateLimitedLinesMax` reasons, further ones are counted together under the key "".
+   */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 
   constructor(clock: Clock, log: (line: string) => void) {
@@ -33,12 +36,15 @@ export class RateLimitedLog {
     else this.#log(`${line}; more lines like this are left out for up to ${rateLimitedLinesMs} ms`);
   }
 
-  /** Only counts a line. The caller must use few different reasons. */
+  /** Suppresses `line`, but counts it for the summary that `check` logs. Each distinct `reason` takes memory, so use few. */
   leaveOut(line: string, reason: string): void {
     this.#leftOut.set(reason, { line, more: (this.#leftOut.get(reason)?.more ?? -1) + 1 });
   }
 
-  /** Ends the window if its time is over. Without calls of `check`, the numbers wait for the next `tell`. */
+  /**
+   * If the time window is over, logs a summary of the suppressed lines and resets the rate limit. Call it periodically;
+   * otherwise the summary appears only at the next `tell`.
+   */
   check(): void {
     if (this.#clock.monotonicMs() - this.#sinceMs < rateLimitedLinesMs) return;
     for (const { line, more } of this.#leftOut.values())

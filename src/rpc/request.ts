@@ -62,7 +62,7 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const options = reader.u8();
   if ((options & ~knownOptions) !== 0) throw new DecodeError(`a request has the unknown options ${options}`);
   const principal = reader.varint();
-  // Fields are sorted by tag, so the generation comes first.
+  // The optional fields are sorted by tag, and `userGeneration` has the lowest, so only the first field needs checking.
   const hasGeneration = end - reader.offset >= 6 && reader.u8() === generationTag && reader.u8() === 4;
   const userGeneration = hasGeneration ? reader.u32() : 0;
   if (reader.offset > end) throw new DecodeError("a request's head is longer than it says");

@@ -9,13 +9,13 @@ import { askAboutUsers, changeUsers, readUsers } from "./user-calls.ts";
 import type { AuthStatus } from "./user-list.ts";
 
 export interface Token {
-  /** A secret for the client option `token`, and for HTTP. */
+  /** The secret token. Pass it as the client option `token`, or use it to authenticate to the HTTP API. */
   readonly token: string;
-  /** How long the token is valid, in ms. A new password or the deletion of the user ends it earlier. */
+  /** How long the token is valid, in ms. Changing the user's password or deleting the user invalidates it early. */
   readonly lifeMs: number;
 }
 
-/** Turns users on and off, and makes tokens. */
+/** Implements `client.auth`: enables and disables authentication, and requests login tokens. */
 export class Auth {
   readonly #core: ClientCore;
 
@@ -28,27 +28,27 @@ export class Auth {
     return changeUsers(this.#core, "turn users on", { type: "enable" }, options);
   }
 
-  /** Lets everybody do everything again. The users and roles are kept. */
+  /** Disables authentication, which gives every client full access. The stored users and roles are kept. */
   disable(options: CallOptions = {}): Promise<void> {
     return changeUsers(this.#core, "turn users off", { type: "disable" }, options);
   }
 
-  /** Tells whether users are on, and the user of this client. Needs no login. */
+  /** Returns whether authentication is enabled, and which user this client is logged in as. Works without a login. */
   async status(options: CallOptions = {}): Promise<AuthStatus> {
     const { isEnabled, user, checksPeers } = await readUsers(this.#core, "ask whether users are on", options);
     return { isEnabled, user, checksPeers };
   }
 
   /**
-   * Returns a token for another program. The user of this client stays the same. Rejects with `ErrUnauthenticated` when
-   * the name or the password is wrong.
+   * Exchanges a user name and password for a token, for example to give to another program. Does not change this client's
+   * own login. Rejects with `ErrUnauthenticated` if the name or the password is wrong.
    */
   async login(user: string, password: string, options: CallOptions = {}): Promise<Token> {
     const credential = passwordCredential(user, password);
     const request = { name: "log in", method: method.login, read: decodeGrant, attemptMs: passwordAttemptMs };
     const { timeoutMs } = this.#core;
     this.#core.checkOpen(request.name);
-    // A login changes the user of its connection, so no other call may use that connection.
+    // Use temporary connections: logging in on a shared one would make this client's other calls run as `user`.
     const { token, lifeMs } = await this.#core.onOwnConnections((calls) =>
       askAboutUsers(
         { calls, timeoutMs },

@@ -10,10 +10,13 @@ import { checkName } from "./given-users.ts";
 import { changeUsers, checkComplete, pickFromUsers, readUsers } from "./user-calls.ts";
 import type { Role } from "./user-list.ts";
 
-/** The keys of a permission: one key or a range. `{prefix: ""}` means all keys. A permission from `show` fits, too. */
+/**
+ * The keys that a permission covers: one key or a range. `{prefix: ""}` means all keys. A permission returned by
+ * `roles.show` is also a valid value.
+ */
 export type PermittedKeys = GivenBytes | GivenRange | { readonly key: GivenBytes };
 
-/** The roles of the cluster. The calls need the same rights, and reject in the same way, as those of `client.users`. */
+/** Implements `client.roles`, which manages the cluster's roles. See `Users` for the required rights and the errors. */
 export class Roles {
   readonly #core: ClientCore;
 
@@ -31,7 +34,7 @@ export class Roles {
     );
   }
 
-  /** Deletes a role, and takes it from all users. */
+  /** Deletes a role, and revokes it from every user who has it. */
   async delete(role: string, options: CallOptions = {}): Promise<void> {
     checkName("role", role);
     await changeUsers(this.#core, "delete the role", { type: "delete-role", role }, options);
@@ -48,8 +51,8 @@ export class Roles {
   }
 
   /**
-   * Takes back a grant for exactly these keys. When the promise resolves, only stale reads can still use the permission.
-   * Other permissions that cover the same keys stay.
+   * Revokes a permission that was granted for exactly these keys; overlapping permissions are kept. Takes effect before the
+   * promise resolves, except for stale reads from a lagging server.
    */
   revoke(role: string, access: Access, keys: PermittedKeys, options: CallOptions = {}): Promise<void> {
     return this.#change("revoke", role, access, keys, options);
@@ -61,7 +64,7 @@ export class Roles {
     return checkComplete(await readUsers(this.#core, name, options), name).roles;
   }
 
-  /** Returns one role, or undefined when the role does not exist. Every user may ask for their own roles. */
+  /** Returns one role, or undefined if it does not exist. Non-administrators may look up only their own roles. */
   async show(role: string, options: CallOptions = {}): Promise<Role | undefined> {
     checkName("role", role);
     return pickFromUsers(
@@ -91,7 +94,10 @@ export class Roles {
   }
 }
 
-/** Refuses unknown and undefined fields. Otherwise a typing error would grant more keys than the program has meant. */
+/**
+ * Converts `keys` to a key range. Throws TypeError for an unknown or undefined field, so that a typo cannot grant access to
+ * more keys than intended.
+ */
 function permittedRange(keys: PermittedKeys): KeyRange {
   if (!isRange(keys)) return rangeOfKey(keys as GivenBytes);
   const names = Object.keys(keys)

@@ -5,9 +5,9 @@ import { changeUsers, checkComplete, hashOf, pickFromUsers, readUsers } from "./
 import type { User } from "./user-list.ts";
 
 /**
- * The users of the cluster. While users are on, the calls need the role `admin`. A change is applied at most once, and
- * rejects as `put` does. It rejects with `ErrUsers` when it does not fit the present users and roles, or would leave no
- * administrator.
+ * Implements `client.users`, which manages the cluster's users. While authentication is enabled, this requires the role
+ * `admin`. A change is applied at most once, and can fail like `put`. An invalid change, such as adding an existing user or
+ * removing the last administrator, rejects with `ErrUsers`.
  */
 export class Users {
   readonly #core: ClientCore;
@@ -17,16 +17,16 @@ export class Users {
   }
 
   /**
-   * Adds a user without roles. With the password `null`, the user can log in only with a certificate. A server hashes the
-   * password first, and the time limit applies to each of the two requests.
+   * Adds a user without roles. If `password` is null, the user can log in only with a certificate. Otherwise the call makes
+   * two requests, each with the full timeout: one to hash the password, and one to add the user.
    */
   add(user: string, password: string | null, options: CallOptions = {}): Promise<void> {
     return this.#withHash("add the user", "add-user", user, password, options);
   }
 
   /**
-   * Replaces a password, which ends all logins and tokens of the user. A client that changes its own password goes on
-   * with the new one.
+   * Changes a user's password, which invalidates all their logins and tokens. If this client logs in with that user's
+   * password, it switches to the new one automatically.
    */
   async setPassword(user: string, password: string | null, options: CallOptions = {}): Promise<void> {
     await this.#withHash("change the password", "set-password", user, password, options);
@@ -44,7 +44,7 @@ export class Users {
     return this.#changeRoles("grant", user, role, options);
   }
 
-  /** Takes a role from a user. When the promise resolves, only stale reads can still use the role. */
+  /** Revokes a user's role. Takes effect before the promise resolves, except for stale reads from a lagging server. */
   revoke(user: string, role: string, options: CallOptions = {}): Promise<void> {
     return this.#changeRoles("revoke", user, role, options);
   }
@@ -55,7 +55,7 @@ export class Users {
     return checkComplete(await readUsers(this.#core, name, options), name).users;
   }
 
-  /** Returns one user, or undefined when the user does not exist. Every user may ask for their own name. */
+  /** Returns one user, or undefined if the user does not exist. Non-administrators may look up only themselves. */
   async show(user: string, options: CallOptions = {}): Promise<User | undefined> {
     checkName("user", user);
     return pickFromUsers(

@@ -16,19 +16,25 @@ import type { Credentials } from "./credentials.ts";
 const unauthenticated = statusNumber("ErrUnauthenticated");
 
 /**
- * Keeps the connections of one `ClientEnd` logged in. Calls wait for the login of a new connection, and fail with its
- * failure. When the server says that the login has ended, the connection logs in again and repeats the refused call.
+ * Logs in on each new connection of a `ClientEnd`. Calls wait until the login succeeds, and fail if it fails. If the server
+ * refuses a call because the login has expired, this class logs in again and resends the call.
  */
 export class ConnectionLogin implements CallGate {
   readonly #end: ClientEnd;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
-  /** Identifies the connection that is logged in: each connection has its own answer to the hello. */
+  /** The handshake reply of the connection that is logged in. Comparing it with `#end.helloReply` detects a reconnect. */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
-  /** When the login began, if it has found no user because users were off. Otherwise infinite. */
+  /**
+   * If the last login was accepted as anonymous because authentication was disabled: the time of that login. Otherwise
+   * Infinity.
+   */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
-  /** The start times of the attempts that were repeated. An attempt of a known user is repeated only once. */
+  /**
+   * The calls that were already resent after `ErrUnauthenticated`, to avoid endless retries. The value is the call's
+   * `startedAt`, because call objects are reused.
+   */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
   constructor(end: ClientEnd, credentials: Credentials, clock: Clock) {
@@ -40,7 +46,8 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // The user may exist by now. Other calls find this out by a refusal, but the request Users is never refused.
+    // Authentication may have been enabled since an anonymous login. Most requests then get `ErrUnauthenticated`, which
+    // triggers a new login. A `users` request never gets that error, so log in again before sending it.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -57,14 +64,15 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // A node that lags may find no user, while its leader demands one. Then the call must time out and try another node.
+    // Resend a call only once, unless the login was anonymous: a lagging node may not know yet that authentication is
+    // enabled. In that case keep resending until the attempt times out, so that the client tries another node.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
     return true;
   }
 
-  /** Returns undefined after a successful login. Otherwise returns the result for the calls that wait. */
+  /** Logs in. Returns undefined on success, or else the failure to pass to all calls that are waiting for the login. */
   async #logIn(): Promise<CallResult | undefined> {
     const nowMs = this.#clock.monotonicMs();
     const refusal = this.#credentials.recentRefusal(nowMs);
@@ -82,13 +90,13 @@ export class ConnectionLogin implements CallGate {
     const code = reply.kind === "answer" ? reply.status : reply.code;
     const grant = reply.kind === "answer" && reply.status === "OK" ? reply.payload : undefined;
     if (grant !== undefined) this.#credentials.granted(grant, nowMs);
-    // A server from before version 0.5.0 does not understand the request, and needs no login.
+    // `NoKeyValue` counts as success: it comes from a server older than 0.5.0, which has no authentication.
     if (code === "OK" || code === "NoKeyValue") {
       this.#loggedIn = connection;
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // The calls may get only a refusal. They would take any other reply for their own answer.
+    // Turn an unexpected reply into a failure. Passed on unchanged, it would look to each waiting call like its own reply.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -4,12 +4,12 @@ import type { LoginOptions } from "../client-options.ts";
 import { credentialOf } from "./given-users.ts";
 
 /**
- * A refused credential is not sent again for this many ms. Otherwise each of many queued calls would count as a wrong
- * password, and the servers would delay the user for a long time.
+ * After a refused login, further logins fail locally for this many ms. Otherwise every queued call would send the wrong
+ * password again, and the servers would throttle the user for a long time.
  */
 const refusalMs = 500;
 
-/** The credential of one client and its newest token. All connections of the client share them. */
+/** Holds a client's configured credential and caches its latest login token. Shared by all connections of the client. */
 export class Credentials {
   #given: Credential;
   #token: { readonly credential: Credential; readonly untilMs: number } | undefined;
@@ -19,7 +19,10 @@ export class Credentials {
     this.#given = given;
   }
 
-  /** Returns undefined for an anonymous client. Throws TypeError when the options do not fit together. */
+  /**
+   * Creates the credentials from the client's options, or returns undefined if they ask for no login. Throws TypeError for
+   * invalid options, such as both a token and a password.
+   */
   static of(options: LoginOptions): Credentials | undefined {
     const given = credentialOf(options);
     return given && new Credentials(given);
@@ -34,7 +37,7 @@ export class Credentials {
     return this.#refusal !== undefined && nowMs < this.#refusal.untilMs ? this.#refusal.result : undefined;
   }
 
-  /** Keeps a new token for the first half of its life, so that no connection begins with a token that soon ends. */
+  /** Caches the token from a successful login. It is used for only half its lifetime, to stay well clear of its expiry. */
   granted({ token, lifeMs }: Grant, nowMs: number): void {
     if (token !== "") this.#token = { credential: { type: "token", token }, untilMs: nowMs + lifeMs / 2 };
   }
@@ -51,7 +54,7 @@ export class Credentials {
     this.#token = undefined;
   }
 
-  /** A client that has changed its own password logs in with the new one. */
+  /** Call after changing the password of `user`. If this client logs in with that password, it switches to the new one. */
   passwordChanged(user: string, password: string): void {
     if (this.#given.type !== "password" || this.#given.user !== user) return;
     this.#given = { type: "password", user, password };

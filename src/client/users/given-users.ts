@@ -1,4 +1,4 @@
-/** Checks the names and secrets that a program passes. No error shows a secret. */
+/** Validates user names, role names, passwords and tokens. The error messages never contain a password or token. */
 import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { type Credential, passwordBytesMax, tokenBytesMax } from "../../kv/users/user-messages.ts";
 import { toUtf8 } from "../../lib/bytes.ts";

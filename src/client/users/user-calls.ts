@@ -23,7 +23,7 @@ export function changeUsers(
   );
 }
 
-/** Lets a server hash a password, because only hashes may enter the log. A user without a password has an empty hash. */
+/** Asks a server to hash `password`, so that the plaintext never enters the Raft log. Returns "" if `password` is null. */
 export async function hashOf(
   core: ClientCore,
   name: string,
@@ -42,7 +42,10 @@ export function readUsers(core: ClientCore, name: string, options: CallOptions):
   return askAboutUsers(core, { ...request, write: () => {} }, options);
 }
 
-/** Returns a part of the users and roles. Rejects when `pick` finds nothing and the caller may not see everything. */
+/**
+ * Fetches the users and roles, and returns the item that `pick` selects. If `pick` finds nothing in a list that was
+ * filtered for a non-administrator, rejects with a KVError: the item may exist but be hidden.
+ */
 export async function pickFromUsers<T>(
   core: ClientCore,
   name: string,

@@ -30,20 +30,20 @@ export interface AuthStatus {
   /** The user as whom this client is logged in. */
   readonly user: string | undefined;
   /**
-   * False if the answering server has neither `clusterKey` nor `peerTls`. Then a stranger can act as a member, and needs no
-   * user. While users are on, only administrators are told.
+   * Whether the answering server authenticates other members, by `clusterKey` or `peerTls`. If not, an attacker can bypass
+   * the login by posing as a member. Undefined for non-administrators while authentication is enabled.
    */
   readonly checksPeers: boolean | undefined;
 }
 
 export interface UserList extends AuthStatus {
-  /** False if the lists contain only the caller and the caller's roles. */
+  /** Whether `users` and `roles` are complete. If false, they contain only the logged-in user and that user's roles. */
   readonly isComplete: boolean;
   readonly users: readonly User[];
   readonly roles: readonly Role[];
 }
 
-/** Decodes the answer to the request Users. Throws DecodeError. */
+/** Decodes the server's JSON list of users and roles. Throws DecodeError if it is malformed. */
 export function readUserList(payload: ByteReader): UserList {
   try {
     const view: UsersView = JSON.parse(fromUtf8(payload.bytes()));
@@ -63,14 +63,14 @@ export function readUserList(payload: ByteReader): UserList {
       })),
     };
   } catch (error) {
-    // JSON of another shape causes a TypeError above.
+    // Invalid JSON throws a SyntaxError, and a missing or mistyped field a TypeError. Both mean a malformed reply.
     if (error instanceof SyntaxError || error instanceof TypeError)
       throw new DecodeError("the list of users has an unknown form");
     throw error;
   }
 }
 
-/** The servers store only ranges. This returns the simplest form that describes the same keys. */
+/** Converts a permission's key range, as the servers store it, to the simplest form: `{key}`, `{prefix}` or a range. */
 function permissionOf({ access, startHex, endHex }: UsersView["roles"][0]["permissions"][0]): RolePermission {
   if (accesses.indexOf(access) < 1) throw new DecodeError("a permission has an unknown kind of access");
   const start = boundOf(startHex);

@@ -108,7 +108,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     if (notice.type === "progress") return this.#watches.get(notice.id)?.takeProgress();
     if (notice.type === "end") {
       const { retryable, code, text, oldestRevision } = notice.failure;
-      // The next connection logs in again. If that fails, `denied` ends the watches.
+      // If the login has expired, reconnect, which logs in again. If the new login is refused, `denied` ends the watches.
       const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
       if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`, false);
       return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
@@ -171,7 +171,10 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
   }
 
-  /** A watch from a given revision needs no leader. This request only finds out whether any server listens. */
+  /**
+   * Implements `failFast` for a watch with the option `from`: sends a probe request, and fails the watch if no server is
+   * listening.
+   */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {
       if (hasCode(error, "Unreachable") && this.#starting.has(watch)) watch.finish(error);
