@@ -17,7 +17,7 @@ import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 export interface Author {
   /** The user's numeric id. 0 for an anonymous client. */
   readonly principal: number;
-  /** The generation of the user at the login: see users/login.ts. */
+  /** The user's password version (generation) at the time of the login: see users/login.ts. */
   readonly userGeneration: number;
   /** The revision of the permissions that the leader has used to check the command. */
   readonly permissionRevision: number;

@@ -28,7 +28,10 @@ export const bootsKey: Bytes = toUtf8("b");
 export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
-/** The row of the keys that sign tokens. It is the last replicated row, so a snapshot for a client can end before it. */
+/**
+ * The store key for the secrets that sign login tokens. It sorts after all other replicated keys, so that a backup can omit
+ * the secrets by stopping here.
+ */
 export const signingKeysKey: Bytes = toUtf8("us");
 /** The prefix of store keys that are private to this node and not replicated. They sort after all replicated keys. */
 export const localPrefix: Bytes = toUtf8("x");

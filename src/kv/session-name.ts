@@ -3,12 +3,12 @@ import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { sessionNameBytesMax } from "./state-limits.ts";
 
-/** Recently decoded names, at positions given by their hashes. The length is a power of two. */
+/** A cache of recently decoded session names, indexed by hash. Its length must be a power of two. */
 const recent = new Array<string>(4096).fill("");
 
 /**
- * Reads the name of a session. Throws DecodeError. A name that was read lately gives the same string again. That saves an
- * allocation, and a `Map` finds the same string faster than an equal one.
+ * Decodes a session name. Throws DecodeError. Recently seen names come from a cache, which saves an allocation and speeds up
+ * `Map` lookups with the name.
  */
 export function readSessionName(reader: ByteReader): string {
   const length = reader.skip(sessionNameBytesMax);

@@ -80,17 +80,17 @@ export const renewalsMax = 1024;
 export const expireCountMax = 4096;
 /** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */
 export const expireBytesMax = 4 * 1024 * 1024;
-/** At most this many users exist. Deleting a role that all of them have rewrites their rows in one turn. */
+/** The maximum number of users. It bounds the work of deleting a role, which may rewrite every user without a pause. */
 export const usersMax = 4096;
 /** At most this many roles exist. Every replica holds them in memory. */
 export const rolesMax = 4096;
-/** Users and roles stop growing at this many bytes, so that their list fits into one reply. */
+/** Once users and roles take this many bytes, additions are refused, so that the full list still fits into one reply. */
 export const userBytesMax = 1024 * 1024;
-/** A user has at most this many roles. The permissions of all of them are sorted in one turn of the event loop. */
+/** The maximum number of roles per user. It bounds the time for merging their permissions, which blocks the event loop. */
 export const userRolesMax = 32;
-/** A role has at most this many permissions. Each change of the role writes all of them. */
+/** The maximum number of permissions per role. It bounds the cost of changing a role, which rewrites the whole list. */
 export const rolePermissionsMax = 256;
-/** The maximum length of a key in a permission, in bytes. Each request is compared with such keys. */
+/** The maximum length of the start or end key of a permission's range, in bytes. It keeps permission checks fast. */
 export const boundBytesMax = 1024;
-/** The state remembers the ids of this many resets of the users, so that none of them is done twice. */
+/** The ids of this many recent `kvraft auth reset` runs are stored, so that a retried reset is not applied twice. */
 export const resetsKept = 16;

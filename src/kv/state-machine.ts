@@ -384,7 +384,10 @@ export class StateMachine {
     return result;
   }
 
-  /** Skips a command whose author has lost the permission. The session records this, so that its later commands go on. */
+  /**
+   * Fails a committed command with ErrPermissionLost instead of running it. The result is still recorded in the session,
+   * because a gap in the sequence numbers would block the client's later commands.
+   */
   #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
     const denial = plainResult("ErrPermissionLost", this.revision);
     this.#advance(index);

@@ -7,11 +7,11 @@ import type { Store } from "./store.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
-/** Receives the applied commands that belong into an audit log. */
+/** Callbacks through which the state machine reports changes of users and denied commands to the audit log. */
 export interface UsersListener {
   /** Users or roles have changed. `author` is the name of the user who sent the command, if there is one. */
   changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
-  /** A command, or the renewal of one lease, was not permitted at its place in the log. */
+  /** Called when a committed command or lease renewal is skipped, because the user `principal` lacks the permission. */
   denied(type: string, principal: number): void;
 }
 

@@ -41,7 +41,7 @@ export interface Descriptors {
   readonly http?: number;
 }
 
-/** Describes a server at its start. HTTP gets at most half of the descriptors that are left for clients. */
+/** Computes a server's file descriptor budget at startup. HTTP gets at most half of the descriptors left for clients. */
 export function descriptorsOf(
   limit: number | undefined,
   { servers, http }: Pick<ServerConfig, "servers" | "http">,

@@ -40,9 +40,9 @@ export interface FormationOptions {
 const askEveryMs = 200;
 /** The timeout of one formation request to another server, in ms. */
 const askTimeoutMs = 1000;
-/** The log says why a server is out of reach only after this many milliseconds, because servers never start together. */
+/** An unreachable server's connection error is logged only after this many ms, because that server may still be starting. */
 const explainAfterMs = 5000;
-/** The log repeats that reason after this many milliseconds. */
+/** While a server stays unreachable, its connection error is logged again at this interval, in ms. */
 const explainEveryMs = 60_000;
 /** How many digits of a checksum are shown in a message. */
 const checksumDigitsShown = 12;
@@ -74,7 +74,7 @@ export class Formation {
   #waitingFor = "";
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
-  /** For each server that is out of reach, by its index: the monotonic time at which the log gives the reason. */
+  /** When to log each unreachable server's connection error next, in monotonic ms, by its index in the list of servers. */
   readonly #explainAtMs = new Map<number, number>();
 
   constructor(options: FormationOptions) {
@@ -184,7 +184,7 @@ export class Formation {
     }
   }
 
-  /** Logs why a server stays out of reach, so that a wrong host name or a firewall does not look like a late start. */
+  /** Occasionally logs why a server is unreachable, so that the operator can spot a wrong host name or a firewall. */
   #explain(place: number, reason: string): void {
     const nowMs = this.#options.env.clock.monotonicMs();
     const dueMs = this.#explainAtMs.get(place);

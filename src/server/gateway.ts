@@ -19,7 +19,7 @@ export interface PeerAnswer {
   readonly result: CallResult;
 }
 
-/** What a server offers to its HTTP port, which is a client inside of the same process. */
+/** The HTTP API's access to the server. The HTTP API acts as an ordinary client, over in-process connections. */
 export class Gateway {
   readonly #ports: ServerPorts;
   readonly #node: () => Node | undefined;
@@ -31,38 +31,40 @@ export class Gateway {
     this.#node = node;
   }
 
-  /** The number of descriptors that are set aside for HTTP connections. */
+  /** The maximum number of HTTP connections. A file descriptor is reserved for each. */
   get connectionsMax(): number {
     return this.#ports.httpConnectionsMax;
   }
 
-  /** Whether users are on, as far as this node has applied the log. */
+  /** Whether authentication is enabled, according to this node's copy of the state. */
   get usersAreOn(): boolean {
     return this.#node()?.service.gate.isEnabled === true;
   }
 
-  /** Checks a credential, with the same delays and audit records as on the native port. */
+  /**
+   * Checks an HTTP client's credential, with the same throttling and audit logging as for clients of the native protocol.
+   */
   readonly logIn: Logins["login"] = (credential, origin, done) => {
     const logins = this.#node()?.users.logins;
     if (logins !== undefined) logins.login(credential, origin, done);
     else done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
   };
 
-  /** Treats a connection inside of this process like one to the client port on which `login` has logged in. */
+  /** Accepts an in-process socket as a client connection that is already authenticated as `login`. */
   accept(socket: Socket, login: Login | undefined): SocketHandler {
     const link = this.#ports.accept(socket);
     this.#logins.set(link, login);
     return link;
   }
 
-  /** Called after the hello of every connection. Gives those from `accept` their user, and their label in the metrics. */
+  /** Called after each handshake. If the connection came from `accept`, sets its login and labels its metrics as HTTP. */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;
     context!.login = this.#logins.get(link);
     context!.series = this.#node()?.requestMeter.byProtocol.http;
   }
 
-  /** Asks the other members for their status. Callers at the same time share the answers, so they cannot flood a peer. */
+  /** Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer. */
   askPeersForStatus(): Promise<PeerAnswer[]> {
     this.#answers ??= this.#askPeers().finally(() => {
       this.#answers = undefined;

@@ -45,10 +45,10 @@ const askTimeoutMs = 5_000;
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<string>();
-  /** The address of the server that is asked, as clients know it. */
+  /** The client address of the server that currently gets the join request. */
   #asked: Address;
   #end: ClientEnd;
-  /** Whether `#end` only asks for the address of the port for peers. */
+  /** True while the connection `#end` is used to look up the other server's peer port, before the actual join request. */
   #isLocating = false;
   /**
    * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
@@ -160,9 +160,9 @@ export class Joining {
   }
 
   /**
-   * Returns the connection for the join request. A server without credentials asks as a client. A server with credentials
-   * asks as a peer, so it first asks `address` where peers connect. That answer needs no proof, because the next dial
-   * checks the credentials.
+   * Opens the connection for the join request. Without a cluster key or peer certificate, connects to `address` as a client.
+   * Otherwise asks `address` for its peer port, and reconnects there as a peer. That lookup is unauthenticated, which is
+   * safe because the second connection is authenticated.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

@@ -21,12 +21,18 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
   readonly eachClient: EachClient;
 }
 
-/** The node repeats a change of its own if the outcome is not known after this many ms. */
+/** The timeout, in ms, for the node's own proposals to add a signing key or reset authentication. They are then retried. */
 const proposalMs = 2000;
-/** Changes of users cause at most one flush in this many ms, so that a script does not make a file for each change. */
+/**
+ * The minimum interval, in ms, between store flushes caused by changes of users. Each flush creates a file, and a script may
+ * make many changes in a row.
+ */
 const flushEveryMs = 1000;
 
-/** Connects a node's logins and audit log. Proposes the changes that no user asks for: signing keys, and a reset. */
+/**
+ * Sets up a node's authentication and audit logging. Also rotates the keys that sign login tokens, and carries out a pending
+ * `kvraft auth reset`.
+ */
 export class NodeUsers {
   readonly logins: Logins;
   readonly strangers: Strangers;
@@ -61,7 +67,7 @@ export class NodeUsers {
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
   }
 
-  /** Called several times a second. */
+  /** Does the periodic work for authentication, such as rotating the signing key. Called several times a second. */
   tick(): void {
     const { machine, time, driver } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
@@ -95,8 +101,8 @@ export class NodeUsers {
   }
 
   /**
-   * The commit index on disk may lag. Without a flush, a node that restarts after a crash and finds no leader would serve
-   * stale reads and backups under older permissions, or with users off.
+   * Flushes the store after permissions have changed. After a crash, a node may need a leader to learn that its latest log
+   * entries are committed. Without the flush, it would meanwhile serve stale reads and backups under the old permissions.
    */
   #flushChanges(revision: number): void {
     const atMs = this.#options.env.clock.monotonicMs();
@@ -129,7 +135,10 @@ export class NodeUsers {
     });
   }
 
-  /** The removal needs no sync, and may even fail: the state remembers the id of the reset. */
+  /**
+   * Logs `line` and deletes the file `auth-reset`. It does no harm if the file survives an error or a crash: the replicated
+   * state records the id of each recent reset, and refuses to apply it again.
+   */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;
     this.#mark = undefined;

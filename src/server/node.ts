@@ -57,7 +57,7 @@ export class Node {
   readonly requestMeter: RequestMeter;
   readonly stalls: StallWatch;
   readonly cluster: ClusterWatch;
-  /** The bytes on all connections with clients. */
+  /** Counts the bytes sent to and received from all clients. */
   readonly clientTraffic = new Traffic();
   readonly #options: NodeOptions;
   readonly #requests: ClientRequests;

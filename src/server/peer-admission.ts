@@ -77,7 +77,7 @@ export class PeerAdmission {
   }
 }
 
-/** Connections for forming and for joining a cluster share one limit. */
+/** Whether a connection is for forming or joining a cluster. Such connections share one limit. */
 function isBeforeMembership(purpose: HelloPurpose | undefined): boolean {
   return purpose === "form" || purpose === "join";
 }

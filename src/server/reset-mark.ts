@@ -1,5 +1,5 @@
 /**
- * The file `auth-reset` in a data folder. It asks the node to switch users off, through the log, after its next start.
+ * The file `auth-reset` in a data folder. At its next start, the node proposes a command that disables authentication.
  *
  *     mark := id (16 hexadecimal digits), " ", the time of writing in ms since 1970, "\n"
  *
@@ -12,7 +12,10 @@ import { KvraftError } from "../lib/error.ts";
 import { newId } from "../replica/folder/ids.ts";
 
 export const resetMarkName = "auth-reset";
-/** A mark counts for this many ms. A forgotten folder that is started weeks later must not open the cluster to everybody. */
+/**
+ * The file `auth-reset` is ignored once it is older than this many ms. Otherwise a server started weeks later with a
+ * forgotten file would disable authentication for the whole cluster.
+ */
 const markLifeMs = 3_600_000;
 
 export interface ResetMark {
@@ -20,7 +23,7 @@ export interface ResetMark {
   readonly writtenMs: number;
 }
 
-/** Writes the mark. Throws NOT_FOUND if the folder belongs to no server, and LOCKED if its server runs. */
+/** Writes the file `auth-reset`. Throws NOT_FOUND if `folder` is not a data folder, and LOCKED if its server is running. */
 export function writeResetMark(env: Env, folder: string): void {
   const action = `Cannot mark "${folder}" for a reset`;
   if (!env.disk.exists(`${folder}/identity`))
@@ -38,7 +41,7 @@ export function writeResetMark(env: Env, folder: string): void {
   }
 }
 
-/** Returns the mark of a folder, if it has one. A damaged mark is returned as one that is too old. */
+/** Reads the file `auth-reset`, if it exists. For a damaged file, `writtenMs` is -Infinity, so `isFresh` rejects it. */
 export function readResetMark({ disk }: Env, folder: string): ResetMark | undefined {
   const path = `${folder}/${resetMarkName}`;
   const content = disk.exists(path) ? disk.read(path) : undefined;

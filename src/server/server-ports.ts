@@ -49,7 +49,7 @@ export class ServerPorts {
     this.#listeners = this.#listen();
   }
 
-  /** Hands a connection inside of this process to the port for clients. */
+  /** Accepts an in-process socket as if it had connected to the client port. */
   accept(socket: Socket): SocketHandler {
     return this.#listeners[0]!.accept(socket);
   }
@@ -68,7 +68,7 @@ export class ServerPorts {
     for (const listener of this.#listeners) listener.closeWhere(role, mustClose, text);
   }
 
-  /** `Listener.usage` of all ports together, and the most clients that they accept. */
+  /** The connection counts and the memory that connections hold, summed over all ports, and the limit on clients. */
   get usage(): Record<HelloRole | "heldBytes" | "clientsMax", number> {
     const sum = (field: HelloRole | "heldBytes") =>
       this.#listeners.reduce((total, { usage }) => total + usage[field], 0);

@@ -24,7 +24,7 @@ export interface Source {
   hold(bytes: number): void;
 }
 
-/** The source of the requests that a node makes itself. */
+/** A dummy connection for the requests that a node makes itself. */
 export const ownSource: Source = { isOpen: true, isBacklogged: () => false, hold: () => {} };
 
 /** Who sends a request, and from where. */

@@ -117,7 +117,7 @@ export class ClientRequests {
   #dispatchOther(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): void {
     const { isReady, leaderAddress, statusJson, others } = this.#options;
     if (forTheLeader.has(replyTo.method) && !isReady() && this.#relay(replyTo, head, reader)) return;
-    // `Watches` checks each watch of a request by itself.
+    // Skip the permission check for watch requests: `Watches` checks each watch separately.
     if (replyTo.method !== method.watch && !this.#permit(replyTo, head, reader)) return;
     switch (replyTo.method) {
       case method.isLeader:
@@ -144,7 +144,8 @@ export class ClientRequests {
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
     const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
-    // A follower may not know the newest permissions. It sends changes to the leader anyway, and `Logins` checks by itself.
+    // This node's permissions may be stale, so two kinds of requests get their full check later: those that are redirected
+    // to the leader, and `hash-password`, which `Logins` checks once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
     const isCheckedLater = isForLeader || type === "hash-password";
     const problem = isCheckedLater ? gate.earlyRefusalOf(asker, { type }) : gate.refusalOf(asker, { type });

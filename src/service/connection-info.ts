@@ -24,7 +24,10 @@ export interface ConnectionInfo {
   readonly level: number;
   /** The name in the client's certificate, if the server has verified one. */
   readonly certificateName?: string | undefined;
-  /** Where the requests of a client are counted. Undefined for a peer, which has counted the requests that it forwards. */
+  /**
+   * The latency metrics for this client's requests. Undefined for a peer: a forwarded request is measured only on the node
+   * that received it from the client.
+   */
   series?: SeriesByMethod | undefined;
   /** Whether the connection has replies that were not sent yet. They are sent at the end of this turn of the event loop. */
   isDirty: boolean;

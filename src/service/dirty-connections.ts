@@ -5,7 +5,7 @@ import type { ConnectionInfo } from "./connection-info.ts";
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
-  /** Whether a `flush` is certain to follow. If so, a new reply needs no further turn of the event loop. */
+  /** True between `turnBegins` and `flush`. A reply buffered during that time need not schedule a flush of its own. */
   #isFlushDue = false;
 
   constructor(schedule: () => void) {
@@ -20,7 +20,7 @@ export class DirtyConnections {
     if (!this.#isFlushDue) this.#schedule();
   }
 
-  /** Call at the start of work that ends with `flush`. */
+  /** Announces that `flush` will be called in this turn of the event loop, so that new replies need not schedule it. */
   turnBegins(): void {
     this.#isFlushDue = true;
   }

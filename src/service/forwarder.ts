@@ -116,7 +116,7 @@ abstract class ForwardedCall implements PendingCall {
   deadlineAt = 0;
   offset = -1;
   readonly #forwarder: Forwarder;
-  /** The user for whom the leader checks the request. */
+  /** The login of the original client. The leader checks the forwarded request against this user's permissions. */
   readonly #login: Login | undefined;
 
   constructor(forwarder: Forwarder, timeoutMs: number, login: Login | undefined) {

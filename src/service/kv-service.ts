@@ -128,8 +128,8 @@ export class KvService {
   }
 
   /**
-   * Refuses a command that has no valid login. A retry of an applied command still gets its status, because the command
-   * itself may have ended the login: by a new password, or by switching users on.
+   * Refuses a command whose sender has no valid login. Exception: a retry of an applied command gets the original result, if
+   * that has no payload. The command itself may have locked its sender out, for example by enabling authentication.
    */
   #turnAway(caller: Caller, command: Command): void {
     const earlier =
@@ -140,7 +140,7 @@ export class KvService {
     caller.refused(status, text);
   }
 
-  /** Calls `run` in a later turn of the event loop, when this node knows whether its state is current. */
+  /** Calls `run(true)` once this node has caught up with the leader, or `run(false)` if that fails. See `ReadBarrier`. */
   afterBarrier(run: AfterBarrier): void {
     this.#barrier ??= new ReadBarrier();
     this.#barrier.waiting.push(run);
@@ -368,7 +368,7 @@ export class KvService {
    * for a read at a fixed revision that this node has reached, because a revision has the same data on every node.
    */
   #hasStateFor(read: Read): boolean {
-    // Old data still needs the newest permissions.
+    // With authentication enabled, even a read at a past revision needs ReadIndex, to get the newest permissions.
     if (this.gate.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" ? read.range.revision : 0;
     return revision === 0 ? read.isStale : revision <= this.#options.machine.revision;

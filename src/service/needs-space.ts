@@ -2,8 +2,8 @@ import type { Command } from "../kv/command.ts";
 import type { Operation, Transaction } from "../kv/transaction/transaction.ts";
 
 /**
- * Whether a command may add keys, values or leases, and is therefore refused beyond the quota. Both branches of a
- * transaction count, because the decision comes before the comparisons. Renewals pass, so that no lock is lost.
+ * Whether a command may add keys, values or leases, and must therefore be refused while the disk quota is exceeded. Checks
+ * both branches of a transaction, since either may run. Lease renewals stay allowed, so that clients keep their locks.
  */
 export function needsSpace(command: Command): boolean {
   return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction));

@@ -149,7 +149,7 @@ export class ReadyReads {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Refuses a read that is not permitted in the state that would answer it. */
+  /** Checks a read's permissions just before it is answered. If it is denied, sends the refusal and returns true. */
   #isRefused(read: Read): boolean {
     const { gate } = this.#options;
     const problem = gate.isEnabled ? gate.refusalOf(read, read) : undefined;

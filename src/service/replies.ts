@@ -14,7 +14,7 @@ export interface ReplyTo {
   readonly connection: Connection<ConnectionInfo>;
   readonly method: number;
   readonly requestId: number;
-  /** From `RequestMeter.arrival`. Only reads and writes are timed. */
+  /** When the request arrived, in monotonic ms, for the latency metrics. Set only for reads and writes. */
   readonly arrivedMs?: number;
 }
 
@@ -33,7 +33,10 @@ export interface RepliesOptions {
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
-/** What a client or member below level 4 gets instead of a refusal that it does not know. These statuses are final, too. */
+/**
+ * Substitutes for the error statuses that clients and members below feature level 4 cannot decode. Like the originals, the
+ * substitutes are not retryable.
+ */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",
   ErrUnauthenticated: "NoKeyValue",
@@ -109,7 +112,7 @@ export class Replies {
     const { series, level = 1 } = replyTo.connection.context ?? {};
     const leader = this.#options.leaderAddress();
     if (series !== undefined) this.meter.refused(series[replyTo.method], status, leader !== "");
-    // An older client would take an unknown status for a damaged reply.
+    // Replace a status that an older client does not know, because that client would treat the reply as corrupt.
     const known = level < usersLevel ? (olderStatuses[status] ?? status) : status;
     encodeRefusal(body, statusNumber(known), {
       retryable: isRetryable(status),

@@ -6,7 +6,7 @@ import { clientMethodMax, method } from "../rpc/method.ts";
 /** The protocols in which clients send requests. */
 export type Protocol = "native" | "http";
 
-/** The timed kinds of requests. Every write that is no plain put or delete counts as a transaction. */
+/** The kinds of requests whose latency is measured. "transaction" covers all writes except plain puts and deletes. */
 const kinds = [
   { kind: "get", number: method.get, isWrite: false },
   { kind: "range", number: method.range, isWrite: false },
@@ -15,54 +15,57 @@ const kinds = [
   { kind: "transaction", number: method.propose, isWrite: true },
 ] as const;
 
-/** The requests of one kind in one protocol. */
+/** The latency histogram for one kind of request in one protocol, for example puts over HTTP. */
 export interface RequestSeries {
   readonly protocol: Protocol;
   readonly kind: string;
   readonly isWrite: boolean;
   readonly durations: Histogram;
-  /** The group to which the last answered request of this turn belongs. */
+  /** The newest `RequestGroup` of this series, reused for requests with the same arrival time. Reset by `turnEnded`. */
   group: RequestGroup | undefined;
 }
 
-/** The series of one protocol, by the number of the method. */
+/** The latency metrics of one protocol, indexed by RPC method number. */
 export type SeriesByMethod = readonly (RequestSeries | undefined)[];
 
-/** Requests of one series that arrived in the same turn and were answered in the same turn. They have one duration. */
+/**
+ * Requests of one kind and protocol that are recorded with the same latency, because they arrived together in one event loop
+ * turn and were also answered together.
+ */
 export interface RequestGroup {
   series: RequestSeries;
-  /** On the monotonic clock. */
+  /** When the requests arrived, in monotonic ms. */
   arrivedMs: number;
   count: number;
-  /** The address of the first request's client. */
+  /** The address of the client that sent the group's first request. */
   remote: string;
 }
 
 export interface RequestMeterOptions {
   readonly clock: Clock;
-  /** Makes sure that `turnEnded` is called after the input of this turn of the event loop. */
+  /** Schedules a call of `turnEnded` for the end of this event loop turn. */
   readonly schedule: () => void;
-  /** Called for each group after its replies were sent. The meter reuses `group` afterwards. */
+  /** Called for each `RequestGroup` after its replies were sent. Do not keep `group`: the object is reused. */
   readonly measured: (group: Readonly<RequestGroup>, nowMs: number) => void;
 }
 
 /**
- * Times all requests with two readings of the clock for each turn of the event loop. All requests of a turn count as having
- * arrived with the first one, and all replies of a turn leave together. A single request costs an increment.
+ * Measures the latency of requests. To keep this cheap, it reads the clock only twice per event loop turn: when the first
+ * request arrives, and after the replies are sent. All arrivals and replies of that turn share these two timestamps.
  */
 export class RequestMeter {
   readonly series: RequestSeries[] = [];
   readonly byProtocol: Readonly<Record<Protocol, SeriesByMethod>>;
-  /** Refused requests, by the number of the status. */
+  /** The number of refused requests for each status, indexed by `statusNumber`. */
   readonly refusals = new Float64Array(statuses.length);
-  /** Writes that met a full queue or no leader, or whose outcome this node did not learn. */
+  /** The number of writes that failed because of a full queue or a missing leader, or whose outcome is unknown. */
   failedWrites = 0;
-  /** Reads that met a full queue, no leader, or an error of the store. */
+  /** The number of reads that failed because of a full queue, a missing leader or a store error. */
   failedReads = 0;
   readonly #options: RequestMeterOptions;
-  /** When the first request of this turn arrived. Undefined before that request. */
+  /** When the first request of this event loop turn arrived, in monotonic ms. Undefined if none has arrived yet. */
   #arrivedMs: number | undefined;
-  /** The first `#groupCount` groups were answered in this turn. The others wait for reuse. */
+  /** A pool of reusable objects. The first `#groupCount` describe the requests answered in this event loop turn. */
   readonly #groups: RequestGroup[] = [];
   #groupCount = 0;
 
@@ -71,7 +74,7 @@ export class RequestMeter {
     this.byProtocol = { native: this.#addSeries("native"), http: this.#addSeries("http") };
   }
 
-  /** Returns the time of arrival for a request of this turn. */
+  /** Returns the arrival time for a new request, in monotonic ms. All requests of one event loop turn get the same time. */
   arrival(): number {
     if (this.#arrivedMs === undefined) {
       this.#arrivedMs = this.#options.clock.monotonicMs();
@@ -86,7 +89,9 @@ export class RequestMeter {
     series.group.count++;
   }
 
-  /** Counts a refusal. Sending a client to a known leader is the normal way to find the leader, and no failure. */
+  /**
+   * Counts a refused request. A redirect to a known leader is normal, and does not add to `failedWrites` or `failedReads`.
+   */
   refused(series: RequestSeries | undefined, status: Status, knowsLeader: boolean): void {
     this.refusals[statusNumber(status)]!++;
     const isExpected = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && knowsLeader);
@@ -95,7 +100,7 @@ export class RequestMeter {
     else this.failedReads++;
   }
 
-  /** Called after the replies of a turn were written to the sockets. */
+  /** Records the latencies of the requests answered in this event loop turn. Call after their replies were sent. */
   turnEnded(): void {
     this.#arrivedMs = undefined;
     if (this.#groupCount === 0) return;

@@ -23,7 +23,8 @@ export function answerUnformed(
       JSON.stringify({ ...profile, nodeId: identity.nodeId, state: identity.state, role: "waiting" }),
     );
   } else if (frame.method === method.login) {
-    // There are no users yet. The client logs in again later, because the server closes this connection when it is a member.
+    // Accept the login as anonymous, because no users exist yet. Once this server is in a cluster, it closes the connection,
+    // which makes the client log in again.
     encodeAnswerHead(body, statusNumber("OK"), { term: 0, revision: 0 });
     encodeGrant(body, { name: "", token: "", lifeMs: 0 });
   } else {

@@ -8,7 +8,7 @@ export interface Waiter<Reply> extends EntryId {
   /** Sends the answer. Cleared when the request times out; the waiter may stay so that a retry can find its log entry. */
   reply: Reply | undefined;
   readonly deadlineMs: number;
-  /** The user who has sent the command. Only a retry of the same user may get its result. */
+  /** The id of the user who sent the command. A retry gets the command's result only if it comes from the same user. */
   readonly principal: number;
   readonly session: SessionStamp | undefined;
   /** The next waiter for the same entry. There is one if the client has sent the same command again. */
@@ -27,7 +27,7 @@ export class Waiters<Reply> {
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
    * The first waiter of each pending command, by session name and then sorted by sequence number. `join` uses it to
-   * recognize retries. An empty list stays until `takeExpired`, because the session's next command usually comes soon.
+   * recognize retries. An empty list is kept for the session's next command, until `takeExpired` removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;

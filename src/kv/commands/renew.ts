@@ -86,7 +86,8 @@ export class RenewExecution implements Execution {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     for (const { principal, ids } of this.#renewals) {
-      // A renewal carries no generation. The leader has checked it when the request arrived.
+      // Use the user's current password version (generation), because a renewal does not record one. The leader already
+      // validated the login when the request arrived.
       const rights = users.rightsOf({
         principal,
         userGeneration: users.withPrincipal(principal)?.generation ?? 0,

@@ -20,10 +20,10 @@ export class UsersCommand extends CommandHead {
   }
 }
 
-/** Makes the change, and raises the permission revision. The revision of the database stays the same. */
+/** Applies a change of users or roles. Success increments the permission revision, but not the database's revision. */
 export function executeUsers(state: State, command: UsersCommand): Result {
   const { users, revision } = state;
-  // Look the author up first: users can delete themselves.
+  // Look up the sender's name before applying the change, because the change may delete that user.
   const author = users.withPrincipal(command.principal)?.name;
   const reason = changeUsers(state, command.change);
   if (reason !== undefined) return { status: "ErrUsers", revision, payload: toUtf8(reason) };

@@ -54,8 +54,8 @@ export function writeLeasePage(
 }
 
 /**
- * Writes a page of the sorted `keys` of one lease. The store would also visit the rows of keys that have left the lease.
- * The end of a page would then reveal their names, and the reader needs no permission for those keys.
+ * Writes one page of a lease's sorted `keys`, which come from memory. A scan of the store would be unsafe: it could stop at
+ * the tombstone of a detached key, and the cursor for the next page would reveal that key to an unauthorized user.
  */
 function writeKeysOfLease(
   output: ByteWriter,

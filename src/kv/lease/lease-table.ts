@@ -33,7 +33,7 @@ class HeldLease implements Lease {
   /** The attached keys, converted to strings by `nameOf`. Allocated with the first key, to save memory. */
   keys: Set<string> | undefined;
   keyBytes = 0;
-  /** For the sets that `hasOnlyKeysIn` was last asked about: how many attached keys are not in the set. */
+  /** The cache of `hasOnlyKeysIn`: for each recently checked `set`, how many of this lease's keys are outside of it. */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
   constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
@@ -52,7 +52,7 @@ class HeldLease implements Lease {
  * that the caller passes. The caller is responsible for checking limits, and for deleting the keys of a lease that ends.
  */
 export class LeaseTable {
-  /** Totals of this process for the metrics, and no part of the state. A grant also counts as `extended`. */
+  /** Counters for the metrics, since this process started. They are not replicated. A grant also increments `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
@@ -95,8 +95,8 @@ export class LeaseTable {
   }
 
   /**
-   * Whether all keys of a lease are in `set`. Only the first call with a set visits the keys. From then on the lease keeps a
-   * count, so that renewals and further keys do not get slower as the lease grows.
+   * Whether all keys of a lease are in `set`. The result is cached and updated as keys come and go, so that repeated
+   * permission checks need not scan a large lease.
    */
   hasOnlyKeysIn(id: string, set: KeySet): boolean {
     const lease = this.#byId.get(id);
@@ -197,7 +197,10 @@ export class LeaseTable {
   }
 }
 
-/** A lease keeps counts for this many sets of keys. A user has two sets, and few users share a lease. */
+/**
+ * Each lease caches at most this many results of `hasOnlyKeysIn`. A user needs up to two, one for reading and one for
+ * writing, and few users share a lease.
+ */
 const checksMax = 8;
 
 function countOutside({ checks }: HeldLease, key: Bytes, by: number): void {

@@ -16,13 +16,13 @@ import { accesses, adminRole, type UserChange } from "./user-change.ts";
 import type { Role, User } from "./user-rows.ts";
 import type { UserTable } from "./user-table.ts";
 
-/** Why a change is not possible, and how to go on. Undefined if the change was made. */
+/** The error message for a refused change of users or roles. Undefined if the change was made. */
 type Reason = string | undefined;
 type ChangeWith<Field extends string> = Extract<UserChange, Record<Field, unknown>>;
 
 /**
- * Makes a change, or returns the reason against it and changes nothing. The reason becomes part of the replicated result, so
- * other wording needs a new level.
+ * Applies a change of users or roles, or returns an error message and changes nothing. All replicas must return the same
+ * message, so rewording one requires a new feature level.
  */
 export function changeUsers(state: State, change: UserChange): Reason {
   const { users, revision, clockMs } = state;
@@ -106,7 +106,7 @@ function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith
   }
   if (role === undefined) return missing("role", name);
   if ("range" in change) return changePermission(state, role, change);
-  // Take the role from its users, so that they do not get a later role with the same name.
+  // Revoke the role from all users. Otherwise they would inherit any future role with the same name.
   for (const user of holdersOf(users, name)) users.put(withoutRole(user, name), revision);
   return void users.remove(role, revision);
 }
@@ -131,7 +131,10 @@ function changePermission({ users, revision }: State, role: Role, change: Change
   return void users.put({ ...role, permissions }, revision);
 }
 
-/** HTTP separates the name from the password with a colon. Control characters could forge lines of a log. */
+/**
+ * Whether `name` is valid for a user or role. Colons are forbidden because HTTP Basic authentication uses them as a
+ * separator, and control characters because they could forge log lines.
+ */
 function isName(name: string): boolean {
   return !/^$|^ | $|[:\p{Cc}]/u.test(name);
 }

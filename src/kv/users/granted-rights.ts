@@ -5,13 +5,13 @@ import { KeySet } from "./key-set.ts";
 import type { Rank, Rights, Use } from "./permissions.ts";
 import type { Permission } from "./user-change.ts";
 
-/** The rights of an anonymous client while users are on. */
+/** The rights of a client without a valid login while authentication is enabled. */
 export const noRights: Rights = { is: () => false, mayUse: () => false, mayUseLease: () => false };
 export const serverRights: Rights = { is: () => true, mayUse: () => true, mayUseLease: () => true };
-/** The rights of an administrator, and of every client while users are off. */
+/** The rights of an administrator, and of every client while authentication is disabled. */
 export const adminRights: Rights = { ...serverRights, is: (rank) => rank !== "server" };
 
-/** The rights of a user who is no administrator: the union of the permissions of the user's roles. */
+/** The rights of a non-admin user: everything that at least one of the user's roles permits. */
 export class GrantedRights implements Rights {
   readonly #readable: KeySet;
   readonly #writable: KeySet;

@@ -1,9 +1,9 @@
 import { type Bytes, compareRange } from "../../lib/bytes.ts";
 import type { KeyRange } from "../key-range.ts";
 
-/** The union of some ranges of keys. It never changes. */
+/** An immutable set of keys, defined as a union of key ranges. */
 export class KeySet {
-  /** Sorted ranges that neither overlap nor touch. So a range is in the set only if it is inside one of them. */
+  /** The set's ranges, sorted. Overlapping and adjacent ranges are merged, so `covers` has to check only one range. */
   readonly #ranges: KeyRange[] = [];
 
   constructor(ranges: readonly KeyRange[]) {
@@ -20,7 +20,7 @@ export class KeySet {
     return range !== undefined && (range.end === undefined || compare(key, range.end) < 0);
   }
 
-  /** Whether the set has every key that `wanted` could ever contain. That is true for an empty range. */
+  /** Whether the range `wanted` lies entirely within this set. True for an empty range. */
   covers(wanted: KeyRange): boolean {
     if (wanted.end !== undefined && compare(wanted.start, wanted.end) >= 0) return true;
     const range = this.#lastFrom(wanted.start);
@@ -44,7 +44,7 @@ function reaches(range: KeyRange, end: Bytes | undefined): boolean {
   return range.end === undefined || (end !== undefined && compare(end, range.end) <= 0);
 }
 
-/** The bounds of permissions are short, so a loop is faster than the native call of `compareBytes`. */
+/** Like `compareBytes`, but with a plain loop, which is faster than a native call for the short keys in permissions. */
 function compare(a: Bytes, b: Bytes): number {
   return compareRange(a, 0, a.length, b);
 }

@@ -1,12 +1,14 @@
 /** A user who has proved their identity. A request without a login is anonymous. */
 export interface Login {
-  /** The number of the user. No other user ever gets this number, not even a later user with the same name. */
+  /** The user's numeric id. It is never reused, not even for a later user with the same name. */
   readonly principal: number;
-  /** The generation of the user at the login. A new password starts a new generation, which ends the older logins. */
+  /**
+   * The user's password version at the time of the login. A password change increments it, which invalidates older logins.
+   */
   readonly userGeneration: number;
   /** Only for a login by token: when the login ends, in ms on the cluster's wall clock. */
   readonly expiresMs?: number | undefined;
 }
 
-/** The login under which the servers themselves act. No user has this number. A larger one would be slow to compare. */
+/** The login for the servers' own requests. Its reserved id is the largest int32, because larger numbers compare slowly. */
 export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

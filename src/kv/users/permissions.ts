@@ -22,7 +22,7 @@ export type PlainRequestType =
   | "transfer-leader"
   | "snapshot";
 
-/** Everything that a node can be asked to do, in decoded form. Every `Command` and every read of the service fits. */
+/** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
 export type Request =
   | { readonly type: "renew" | "compact" | "test" | "clock" | "boots" | "level" | "expire" }
   | { readonly type: "transaction"; readonly transaction: Transaction }
@@ -30,15 +30,15 @@ export type Request =
   | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
   | { readonly type: "page"; readonly range: RangeRead }
   | { readonly type: "watch"; readonly range: KeyRange }
-  /** One lease of a `renew` command. */
+  /** The renewal of a single lease. Each lease in a `renew` command is checked separately. */
   | { readonly type: "renew-lease"; readonly lease: string }
   | { readonly type: PlainRequestType };
 
-/** What the sender of a request is. Each rank includes the ranks before it. */
+/** The privilege level of a request's sender, from lowest to highest. A higher rank includes the lower ones. */
 export type Rank = "user" | "admin" | "server";
 export type Use = "read" | "write";
 
-/** The questions that `isPermitted` asks about the sender of a request. */
+/** What the sender of a request is allowed to do. `isPermitted` checks requests against it. */
 export interface Rights {
   is(rank: Rank): boolean;
   mayUse(use: Use, keys: Bytes | KeyRange): boolean;
@@ -49,8 +49,8 @@ export interface Rights {
 export const allKeys: KeyRange = { start: emptyBytes, end: undefined };
 
 /**
- * Decides whether a sender with these rights may make a request. This is the only place with such rules. A new type of
- * request or operation does not compile until it has one. The table in docs/permissions.md is generated from this function.
+ * Decides whether a sender with these rights may make a request. All authorization rules are in this file, and a type of
+ * request or operation without a rule is a compile error. The table in docs/permissions.md is generated from this function.
  */
 export function isPermitted(request: Request, rights: Rights): boolean {
   switch (request.type) {
@@ -73,7 +73,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "status":
     case "members":
       return rights.is("user");
-    // A server that joins is no user. It proves with the cluster key or with its certificate that it may connect.
+    // A joining server needs no login. It authenticates with the cluster key or with its certificate instead.
     case "join":
     case "login":
     case "is-leader":
@@ -99,7 +99,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
   }
 }
 
-/** Both branches count, so that the permission does not depend on the data. */
+/** Whether `rights` permit a transaction. Checks both branches, so that the answer does not depend on which one runs. */
 function mayRun({ comparisons, ifTrue, ifFalse }: Transaction, rights: Rights): boolean {
   for (const { keys } of comparisons) if (!rights.mayUse("read", keys)) return false;
   for (const operation of ifTrue) if (!mayDo(operation, rights)) return false;
@@ -156,7 +156,9 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
   }
 }
 
-/** Takes the range of a read about leases. Returns the lease's id if the range cannot contain any other lease. */
+/**
+ * If the range of a `leases` or `lease-keys` read can match only one lease, returns that lease's id. Otherwise undefined.
+ */
 export function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
   if (start.length < leaseIdBytes) return undefined;
   const id = Uint8Array.from(start.subarray(0, leaseIdBytes));

@@ -26,25 +26,25 @@ export interface Permission {
 
 export type UserChange =
   | { readonly type: "enable" | "disable" }
-  /** `hash` is the answer to the request HashPassword. If it is empty, the user can log in only with a certificate. */
+  /** `hash` is a password hash from the RPC method HashPassword. If it is empty, the user can log in only by certificate. */
   | { readonly type: "add-user" | "set-password"; readonly user: string; readonly hash: string }
   | { readonly type: "delete-user"; readonly user: string }
   | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
   /** A grant adds `access` to the role's permission for exactly this range. A revocation takes `access` away from it. */
   | ({ readonly type: "grant-permission" | "revoke-permission"; readonly role: string } & Permission)
-  /** Only servers propose the last two changes. */
+  /** Only servers may propose `add-signing-key` and `reset`. */
   | { readonly type: "add-signing-key"; readonly secret: Bytes }
   | { readonly type: "reset"; readonly id: string };
 
 /** The built-in role. Its users may read and write all keys, and administer the cluster. */
 export const adminRole = "admin";
-/** The maximum length of the name of a user or a role, in bytes. Every host name fits. */
+/** The maximum length of a user or role name, in bytes. It is long enough to use any host name as a user name. */
 export const nameBytesMax = 255;
-/** The maximum length of the hash of a password, in bytes. The hashes of this version have 118. */
+/** The maximum length of a password hash, in bytes. Current hashes are 118 bytes long. */
 const hashBytesMax = 255;
 export const secretBytes = 32;
-/** The position of each kind of access is its bit mask: 1 for reading, 2 for writing. */
+/** The kinds of access, indexed by bit mask: 1 for reading, 2 for writing, 3 for both. */
 export const accesses = [undefined, "read", "write", "readwrite"] as const;
 
 /** The position of a type in this list is its number in an encoded change. */
@@ -70,7 +70,7 @@ export function encodeUserChange(writer: ByteWriter, change: UserChange): void {
   if ("id" in change) writer.id(change.id);
 }
 
-/** Decodes a change. Its bytes are parts of the reader's source, not copies. Throws DecodeError. */
+/** Decodes a `UserChange`. Keys and secrets are views of the encoded bytes, not copies. Throws DecodeError. */
 export function decodeUserChange(reader: ByteReader): UserChange {
   const number = reader.u8();
   const type = types[number];
@@ -103,7 +103,10 @@ export function decodeUserChange(reader: ByteReader): UserChange {
   }
 }
 
-/** A lenient decoder would replace each invalid byte by three bytes, and the stored name could exceed its limit. */
+/**
+ * Decodes a user or role name. Throws DecodeError for invalid UTF-8, because substituting the 3-byte replacement character
+ * could make the name longer than `nameBytesMax`.
+ */
 function decodeName(reader: ByteReader): string {
   const name = fromUtf8Strict(reader.bytes(nameBytesMax));
   if (name === undefined) throw new DecodeError("the name of a user or role is not valid UTF-8");
@@ -122,8 +125,8 @@ export function decodePermission(reader: ByteReader): Permission {
 }
 
 /**
- * Accepts only argon2id with the costs that the servers use. So a password cannot get into the log by mistake, and no hash
- * can make a login take gigabytes.
+ * Decodes a password hash. Throws DecodeError unless it is empty, or is argon2id with the servers' own cost parameters. This
+ * keeps plaintext passwords out of the log, as well as hashes that would take gigabytes to verify.
  */
 export function decodeHash(reader: ByteReader): string {
   const hash = reader.text(hashBytesMax);

@@ -6,7 +6,7 @@
  *     HashPassword := head, password text       answer: hash text
  *     Users        := head                      answer: text, a `UsersView` as JSON
  *
- * A login holds for the requests that arrive on its connection after its answer. A refused login leaves the earlier login
+ * Once a login is answered, it applies to all later requests on its connection. A refused login leaves the earlier login
  * of the connection in place. Example, the credential of the user "a" with the password "bc": 00 01 61 02 62 63.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
@@ -15,16 +15,16 @@ import { type Access, nameBytesMax } from "./user-change.ts";
 export type Credential =
   | { readonly type: "password"; readonly user: string; readonly password: string }
   | { readonly type: "token"; readonly token: string }
-  /** The user is the name in the verified client certificate of the connection. */
+  /** Logs in as the user named in the connection's verified client certificate. */
   | { readonly type: "certificate" };
 
 /** The answer to a login. */
 export interface Grant {
-  /** The name of the user. Empty if users are off and the credential belongs to no user: the client stays anonymous. */
+  /** The user's name. Empty if the client stays anonymous, which happens for unknown users while authentication is off. */
   readonly name: string;
   /** A token for further logins, on any node. Empty unless the credential was a password. */
   readonly token: string;
-  /** How long the new token, or the token of the credential, is still valid. 0 if there is neither. */
+  /** The remaining lifetime, in ms, of the token that this login has issued or used. 0 if no token is involved. */
   readonly lifeMs: number;
 }
 
@@ -35,7 +35,10 @@ export interface UsersView {
   readonly user: string;
   /** Whether the lists contain all users and roles. */
   readonly isComplete: boolean;
-  /** Only with `isComplete`. If false, anybody can get around the users by connecting to this node as a server. */
+  /**
+   * Whether this node authenticates its peers. If not, anybody can bypass the permissions by connecting as a server.
+   * Reported only to administrators (`isComplete`).
+   */
   readonly checksPeers?: boolean;
   readonly users: readonly {
     readonly name: string;
@@ -44,7 +47,7 @@ export interface UsersView {
   }[];
   readonly roles: readonly {
     readonly name: string;
-    /** A range without `endHex` has no end. */
+    /** The key ranges that the role may access, in hexadecimal. A range without `endHex` has no upper bound. */
     readonly permissions: readonly {
       readonly access: Access;
       readonly startHex: string;
@@ -53,9 +56,9 @@ export interface UsersView {
   }[];
 }
 
-/** The maximum length of a password, in bytes. It limits the memory of the logins that wait. */
+/** The maximum length of a password, in bytes. It bounds the memory of queued logins. */
 export const passwordBytesMax = 1024;
-/** The maximum length of a token, in bytes. The tokens of this version have 64. */
+/** The maximum length of a login token, in bytes. Current tokens are 64 bytes long. */
 export const tokenBytesMax = 1024;
 const types = ["password", "token", "certificate"] as const;
 

@@ -46,7 +46,7 @@ export interface Role {
 }
 
 export interface SigningKey {
-  /** In ms on the cluster's lease clock. */
+  /** When the signing key was created, in ms on the cluster's lease clock. */
   readonly madeAtMs: number;
   readonly secret: Bytes;
 }

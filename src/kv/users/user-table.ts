@@ -16,7 +16,7 @@ import {
   type UsersMeta,
 } from "./user-rows.ts";
 
-/** A user, and the user's rights once they were needed. */
+/** A user and the user's cached rights, which are computed on first use. */
 interface Account {
   readonly user: User;
   rights: Rights | undefined;
@@ -48,12 +48,12 @@ export class UserTable {
     return this.#users;
   }
 
-  /** All roles except the built-in one. */
+  /** All roles by name, except the built-in role `admin`. */
   get roles(): ReadonlyMap<string, Role> {
     return this.#roles;
   }
 
-  /** The size of the rows of all users and roles. */
+  /** The total encoded size of all users and roles, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -62,7 +62,7 @@ export class UserTable {
     return this.#accounts.get(principal)?.user;
   }
 
-  /** Returns the user of a login. Returns undefined if the user was deleted or has a new password. */
+  /** Returns the user of a login, or undefined if that user has since been deleted or has changed the password. */
   userOf(login: Login | undefined): User | undefined {
     const user = login && this.withPrincipal(login.principal);
     return user?.generation === login?.userGeneration ? user : undefined;
@@ -92,7 +92,8 @@ export class UserTable {
   put(row: UserRow, revision: number): void {
     const [key, value] = [keyOfUserRow(row), encodeUserRow(row)];
     this.#store.put(key, value, revision);
-    // Keep the row as a restarted node would read it. The copy also does not keep the log entry in memory.
+    // Cache a decoded copy instead of `row`. The copy matches what a restart would load, and holds no reference to the log
+    // entry's buffer.
     this.#keep(decodeUserRow(key, value));
     if (row.kind !== "role") return;
     for (const account of this.#accounts.values())

@@ -1,10 +1,10 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-/** The absence of a leader or a member becomes a warning after this many ms. An election or a restart takes less. */
+/** A missing leader or unreachable member is logged after this many ms. A normal election or restart takes less time. */
 const absentMsMax = 5_000;
 
-/** Counts the changes of the leader, and warns once when the leader or a member stays away. */
+/** Counts leader changes. Logs one warning per outage if there is no leader, or a member is unreachable, for too long. */
 export class ClusterWatch {
   /** The number of terms in which this node has known a leader. */
   leaderChanges = 0;
@@ -12,7 +12,10 @@ export class ClusterWatch {
   readonly #replica: Replica;
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
-  /** Since when the replica's leader, or a peer, is absent. Infinity after the warning. */
+  /**
+   * When each current outage began, in monotonic ms; Infinity once it has been logged. The key is the unreachable peer, or
+   * `#replica` for "no leader".
+   */
   readonly #absentSinceMs = new WeakMap<object, number>();
 
   constructor(clock: Clock, replica: Replica, warn: (line: string) => void) {
@@ -21,7 +24,7 @@ export class ClusterWatch {
     this.#warn = warn;
   }
 
-  /** Called several times a second. */
+  /** Updates `leaderChanges`, and warns about a missing leader or unreachable members. Called several times a second. */
   check(): void {
     const { raft, peers } = this.#replica;
     if (raft.leader !== undefined && raft.term !== this.#ledTerm) {

@@ -11,7 +11,7 @@
 import { bucketBoundsMs, type Histogram } from "../../lib/histogram.ts";
 
 export type Labels = Readonly<Record<string, string>>;
-/** One value without labels, or values with their labels. An unknown value has no sample. */
+/** A metric's data: one unlabeled value, or a list of [labels, value] pairs. Undefined values are left out of the output. */
 type Samples<Value> = Value | undefined | (readonly [Labels, Value | undefined])[];
 
 const prefix = "kvraft_";
@@ -24,7 +24,7 @@ export class Exposition {
   readonly #isOpenMetrics: boolean;
   #text = "";
 
-  /** `accept` is the request's header Accept. It chooses the format. */
+  /** `accept` is the HTTP `Accept` header. It selects the output format: Prometheus text or OpenMetrics. */
   constructor(accept = "") {
     const quality = qualityOf(accept, "application/openmetrics-text");
     this.#isOpenMetrics = quality > 0 && quality >= qualityOf(accept, "text/plain");
@@ -41,13 +41,13 @@ export class Exposition {
     return this.#isOpenMetrics ? `${this.#text}# EOF\n` : this.#text;
   }
 
-  /** In all methods, `name` lacks the prefix `kvraft_`, and `help` has no quote, backslash or line feed. */
+  /** Writes a gauge. Pass `name` without the prefix `kvraft_`. `help` must not contain a quote, backslash or line feed. */
   gauge(name: string, help: string, samples: Samples<number>): void {
     this.#family(name, help, "gauge");
     for (const [labels, value] of listOf(samples)) this.#sample(name, labels, value);
   }
 
-  /** `name` ends in `_total`. */
+  /** Writes a counter. `name` and `help` follow the same rules as for `gauge`. */
   counter(name: `${string}_total`, help: string, samples: Samples<number>): void {
     this.#family(this.#isOpenMetrics ? name.slice(0, -"_total".length) : name, help, "counter");
     for (const [labels, value] of listOf(samples)) this.#sample(name, labels, value);
@@ -76,7 +76,7 @@ export class Exposition {
   }
 }
 
-/** Returns one sample for each entry of `values`. The key of the entry becomes the value of the label. */
+/** Turns an object into labeled samples. For example, `by("part", { log: 2 })` gives the sample `{part="log"} 2`. */
 export function by<Value>(
   label: string,
   values: Readonly<Record<string, Value | undefined>>,
@@ -97,7 +97,7 @@ function textOf(labels: Labels): string {
     .join(",");
 }
 
-/** Returns how much the header Accept wants a media type, from 0 to 1. Wildcards do not count. */
+/** Returns the quality value (`q`) of a media type in an HTTP `Accept` header, or 0 if it is absent. Ignores wildcards. */
 function qualityOf(accept: string, wanted: string): number {
   let best = 0;
   for (const range of accept.toLowerCase().split(",")) {

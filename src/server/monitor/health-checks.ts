@@ -7,16 +7,19 @@ import { stallParts } from "./stall-watch.ts";
 export interface HealthCheck {
   readonly name: string;
   readonly isOk: boolean;
-  /** Why the check fails. Empty when it passes. It names no path and no key, because anybody may ask. */
+  /** Why the check fails; empty if it passes. Must not contain file paths or keys, because health checks need no login. */
   readonly reason: string;
 }
 
-/** A node is not ready while its data is older than this many ms, or than two election timeouts if that is more. */
+/** /readyz fails if this node's data may be stale by more than this many ms, and by more than two election timeouts. */
 const ageMsMax = 5_000;
-/** After a stall of the log or the store of this many ms, a restart is worth trying. */
+/** /livez fails once the log or the store has been stalled for this many ms, because a restart is then worth trying. */
 const hopelessStallMs = 60_000;
 
-/** Whether the process should keep running. The state of the other members never counts: a restart does not help them. */
+/**
+ * Runs the checks of /livez, whose failure asks for a restart. They cover only this node's log and store, because a restart
+ * cannot fix problems of other members.
+ */
 export function liveChecks(node: Node | undefined): HealthCheck[] {
   return (["log", "store"] as const).map((part) => {
     const isHopeless = node !== undefined && node.stalls.stalledMs[part] >= hopelessStallMs;
@@ -24,7 +27,10 @@ export function liveChecks(node: Node | undefined): HealthCheck[] {
   });
 }
 
-/** Whether clients should use this node. An exceeded quota does not count: the deletes that end it must reach a node. */
+/**
+ * Runs the checks of /readyz, which say whether clients should use this node. A node over its disk quota stays ready,
+ * because clients must be able to delete keys to free space.
+ */
 export function readyChecks(node: Node | undefined, isStopping: boolean, timings: Timings): HealthCheck[] {
   const unformed = "This server is no member of a cluster yet";
   return [

@@ -2,7 +2,7 @@ import type { ServerConfig } from "../../config/config.ts";
 import { formatSize } from "../../config/units.ts";
 import type { Env } from "../../env/env.ts";
 
-/** Describes the limits within which a server runs, for its first log line. Leaves out the unknown ones. */
+/** Formats the server's resource limits for its first log line. Omits any limit that cannot be determined. */
 export function describeLimits(env: Env, { dataDir, limits }: ServerConfig): string {
   const usage = env.usage?.();
   const parts = {

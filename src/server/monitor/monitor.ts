@@ -13,14 +13,14 @@ export interface MonitorOptions {
   readonly config: ServerConfig;
   readonly version: string;
   readonly ports: Pick<ServerPorts, "usage">;
-  /** Returns undefined while the server belongs to no cluster. */
+  /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
   readonly node: () => Node | undefined;
   readonly isStopping: () => boolean;
-  /** Returns the certificates in use, each with the end of its validity in ms since 1970. */
+  /** Returns the certificates in use, each with its expiry time in ms since 1970. */
   readonly certificates: () => readonly { readonly use: string; readonly notAfterMs: number }[];
 }
 
-/** Tells an operator's tools how a server is. No method waits for the disk or for another member. */
+/** Provides a server's metrics and health checks. No method waits for the disk or for another member. */
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #httpResponses: Record<number, number> = { 200: 0 };
@@ -29,7 +29,7 @@ export class Monitor {
     this.#options = options;
   }
 
-  /** Returns all metrics. `accept`, the request's header Accept, chooses between Prometheus' text and OpenMetrics. */
+  /** Returns all metrics. `accept` is the HTTP `Accept` header, which selects Prometheus text or OpenMetrics. */
   scrape(accept?: string): { readonly contentType: string; readonly body: string } {
     const out = new Exposition(accept);
     const node = this.#checkedNode();
@@ -41,7 +41,7 @@ export class Monitor {
     return { contentType: out.contentType, body: out.body };
   }
 
-  /** Runs the checks of /livez or of /readyz. The names are the same in every state of the server. */
+  /** Runs the checks of /livez or /readyz. Each endpoint always lists the same checks, whatever state the server is in. */
   checks(kind: "live" | "ready"): readonly HealthCheck[] {
     const { isStopping, config } = this.#options;
     const node = this.#checkedNode();
@@ -57,7 +57,10 @@ export class Monitor {
     this.#httpResponses[status] = (this.#httpResponses[status] ?? 0) + 1;
   }
 
-  /** After a stall of the event loop, a probe may come before the node's own timer. It must see that stall. */
+  /**
+   * Returns the node after running its stall detection. Right after an event loop stall, a health probe may be handled
+   * before the periodic detection runs, and would otherwise miss the stall.
+   */
   #checkedNode(): Node | undefined {
     const node = this.#options.node();
     if (!this.#options.isStopping()) node?.stalls.check();
@@ -74,7 +77,8 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    // The cluster's wall time is unknown before its first clock command, and stands still without a leader.
+    // Report the clock offset only while the cluster's wall clock is valid: a `clock` command must have set it, and it
+    // advances only while there is a leader.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);

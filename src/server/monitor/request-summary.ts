@@ -6,7 +6,7 @@ export interface RequestSummary {
   readonly reads: number;
   readonly writes: number;
   readonly refusals: number;
-  /** `counts[n]` counts the requests above bound n - 1, up to bound n. The last count has no upper bound. */
+  /** A histogram: `counts[n]` requests took between `boundsMs[n - 1]` and `boundsMs[n]`. The last bucket is unbounded. */
   readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
 }
 

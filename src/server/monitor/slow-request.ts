@@ -1,7 +1,7 @@
 import type { DriverMeter } from "../../replica/driver-meter.ts";
 import type { RequestGroup } from "../../service/request-meter.ts";
 
-/** The name of a stage, and when the stage ended (monotonic clock, in ms). */
+/** One stage of handling a request, such as "log sync", and the time at which it ended, in monotonic ms. */
 type Stage = readonly [name: string, endMs: number];
 
 /**
@@ -13,7 +13,7 @@ export function slowRequestLine(group: Readonly<RequestGroup>, nowMs: number, dr
   const { series, arrivedMs, count, remote } = group;
   let passedMs = 0;
   const stages = stagesOf(group, nowMs, driver).map(([name, endMs]) => {
-    // Stages can overlap: the followers may be faster than the leader's own disk. No time is counted twice.
+    // Count only the time since the earlier stages ended. Stages can overlap: a quorum may sync before the leader does.
     const ms = Math.max(0, Math.round(Math.min(endMs, nowMs) - arrivedMs) - passedMs);
     passedMs += ms;
     return `${name} ${ms}`;

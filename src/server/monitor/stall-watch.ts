@@ -4,9 +4,11 @@ import type { DriverMeter } from "../../replica/driver-meter.ts";
 export const stallParts = ["loop", "log", "store"] as const;
 export type StallPart = (typeof stallParts)[number];
 
-/** A part that makes no progress for this many ms is reported. Shorter delays appear only in the histograms. */
+/** The event loop, the log or the store is reported as stalled after this many ms without progress. */
 const stallMsMin = 1_000;
-/** An event loop can report its stall only afterwards. The report stays for this many ms, so that a probe can see it. */
+/**
+ * An event loop stall is detected only once it is over. It is then reported for this many ms, so that health probes see it.
+ */
 const loopStallShownMs = 3_000;
 
 export interface StallWatchOptions {
@@ -21,10 +23,12 @@ export interface StallWatchOptions {
  * leadership by its own rules (raft/stalls.ts and `Raft.overslept`).
  */
 export class StallWatch {
-  /** The length of each part's present stall in ms, as of the last `check`. 0 for a part that works. */
+  /**
+   * How long the event loop, the log and the store have each been stalled, in ms, as of the last `check`. 0 for no stall.
+   */
   readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
   readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
-  /** The length of all stalls together. */
+  /** The total duration of all stalls so far, in ms, for the event loop, the log and the store. */
   readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
   readonly #options: StallWatchOptions;
   #checkedMs: number;
@@ -36,7 +40,10 @@ export class StallWatch {
     this.#checkedMs = options.clock.monotonicMs();
   }
 
-  /** Call this many times a second, and before reading the results. A long pause between calls is a stall of the loop. */
+  /**
+   * Detects stalls. Call it several times a second, and before reading the results. A long gap between two calls is reported
+   * as a stall of the event loop.
+   */
   check(): void {
     const { clock, meter } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -47,14 +54,15 @@ export class StallWatch {
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
     } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
-    // A stalled loop cannot notice the end of a write, so that time does not count against the disk.
+    // Do not blame the disk for an event loop stall: unless the log was already stalled, time its pending write from when
+    // the event loop resumed.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);
     this.#update("store", meter.storeHeldUpMs);
   }
 
-  /** Describes the present stall of a part. Returns an empty text if the part works. */
+  /** Returns a message that describes the current stall of `part`, or "" if it is not stalled. */
   problemOf(part: StallPart): string {
     const ms = this.stalledMs[part];
     if (ms === 0) return "";

@@ -7,10 +7,10 @@ import { type ClusterKeys, nonceBytes } from "../../rpc/key-proof.ts";
 export type ReadFile = (path: string, bytesMax: number) => Bytes | undefined;
 
 const keyBytesMin = 32;
-/** A longer file is most likely not meant as a key. */
+/** The maximum size of a cluster key file. A larger file was most likely configured by mistake. */
 const keyBytesMax = 64 * 1024;
 
-/** The keys of the setting `clusterKey`. */
+/** The shared secrets with which members authenticate each other, loaded from the files in the setting `clusterKey`. */
 export class ClusterKeyFiles implements ClusterKeys {
   all: readonly HmacKey[] = [];
   /** The files that the next `reload` reads. */
@@ -31,8 +31,8 @@ export class ClusterKeyFiles implements ClusterKeys {
   }
 
   /**
-   * Reads the files again, and returns whether the keys have changed. A key that stays keeps its object. Throws like the
-   * constructor, and then changes nothing.
+   * Rereads the key files, and returns whether the keys have changed. An unchanged key keeps its `HmacKey` object, so
+   * callers can compare keys by identity. If a file is unusable, throws a KvraftError (CONFIG) and keeps the old keys.
    */
   reload(): boolean {
     const before = this.all;
@@ -44,7 +44,7 @@ export class ClusterKeyFiles implements ClusterKeys {
   }
 
   #read(path: string): Bytes {
-    // An operator may have written the key itself where its path belongs. The message must not show it.
+    // Omit `path` from error messages if it looks like a secret: the operator may have configured the key instead of a path.
     const shown = /^[\da-f]{32,}$|^[\w+/]{40,}=+$/i.test(path) ? "" : ` ${JSON.stringify(path)}`;
     const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
     const advice = 'make one with "kvraft cert key", and copy it to all members';
@@ -57,7 +57,7 @@ export class ClusterKeyFiles implements ClusterKeys {
     if (content === undefined) throw unusable(`there is no such file; ${advice}`);
     if (content.length < keyBytesMin)
       throw unusable(`found ${content.length} bytes, wanted at least ${keyBytesMin}; ${advice}`);
-    // Editors and secret stores add or drop a line end.
+    // Ignore trailing line breaks, because editors and secret stores may add or remove them.
     const length = content.findLastIndex((byte) => byte !== 0x0a && byte !== 0x0d) + 1;
     return content.subarray(0, Math.max(length, keyBytesMin));
   }

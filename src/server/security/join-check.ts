@@ -8,8 +8,9 @@ import type { ConnectionInfo } from "../../service/connection-info.ts";
 import type { ServerSecurity } from "./server-security.ts";
 
 /**
- * Refuses a request to join if its sender lacks the credentials for it, and returns whether it did. A join adds a learner,
- * which gets all data, or moves a member. Throws DecodeError if a peer's request cannot be read.
+ * Checks the credentials of a join request's sender. If they are insufficient, sends a refusal and returns true. Without
+ * this check, anybody could join as a learner and receive all data, or change a member's address. Throws DecodeError if a
+ * peer's request is malformed.
  */
 export function refusesJoin(
   security: ServerSecurity,

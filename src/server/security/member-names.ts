@@ -4,8 +4,8 @@ import type { Profile } from "../../replica/members/profile.ts";
 import { printable } from "../../rpc/printable.ts";
 
 /**
- * Returns why the holder of `certificate` may not act as `member`, or undefined. The certificate must have the name of the
- * member. A member without a name is known by its host.
+ * Checks that `certificate` was issued for the member's name, or for its host if the member has no name. Returns an error
+ * message, or undefined if it matches.
  */
 export function problemOfName(certificate: Certificate, member: Profile): string | undefined {
   const name = member.name ?? parseAddress(member.address)?.host ?? "";

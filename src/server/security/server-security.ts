@@ -16,7 +16,7 @@ import type { ConnectionInfo } from "../../service/connection-info.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
 import { problemOfName } from "./member-names.ts";
 
-/** Milliseconds between two checks whether a certificate or a key has changed. */
+/** How often the certificate and key files are checked for changes, in ms. */
 const reloadEveryMs = 1000;
 /** A server warns at its start about a certificate that expires within this many milliseconds: 30 days. */
 const expiresSoonMs = 30 * 24 * 3_600_000;
@@ -24,31 +24,36 @@ const expiresSoonMs = 30 * 24 * 3_600_000;
 type Link = Pick<Connection, "socket" | "key" | "isOpen" | "remote" | "terminate">;
 type Use = "tls" | "peerTls" | "clientCa" | "peerCa";
 
-/** The running server, as far as its security needs it. */
+/** Gives `ServerSecurity` access to the running server's member list and incoming connections. */
 export interface Guarded {
   members(): readonly Member[];
   each(role: HelloRole, visit: (connection: Connection<ConnectionInfo>) => void): void;
 }
 
-/** The certificates and cluster keys of a server. Reloads them, and closes connections that they do not allow any more. */
+/**
+ * Holds a server's certificates and cluster keys, and reloads them when their files change. Then closes the connections
+ * whose credentials are no longer accepted.
+ */
 export class ServerSecurity {
-  /** The TLS of every listener for clients. Undefined without the setting `tls`. */
+  /** The TLS certificates and key for all client ports. Undefined without the setting `tls`. */
   readonly tls: TlsFiles | undefined;
-  /** Whether a peer has to prove that it is one. */
+  /** Whether peers must authenticate, with a cluster key or a certificate. */
   readonly authenticatesPeers: boolean;
-  /** The given `Env`, with a network whose dials use this server's credentials as a peer. */
+  /**
+   * The `Env` for connecting to peers: its outgoing connections use this server's cluster key and peer certificate, if any.
+   */
   readonly env: Env;
   readonly #peerTls: TlsFiles | undefined;
   readonly #keys: ClusterKeyFiles | undefined;
   readonly #log: (level: LogLevel, line: string) => void;
   /** The connections that this server has dialled, each with the id of the node that answered. */
   readonly #dialled = new Map<Link, string>();
-  /** For each setting whose files cannot be used at present: the problem, and in how many checks in a row it was found. */
+  /** The settings whose files currently fail to reload, each with the error message and how often in a row it occurred. */
   readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
   #server: Guarded | undefined;
   #timer: Timer | undefined;
 
-  /** Reads all files. Throws a KvraftError (CONFIG) if one cannot be used. */
+  /** Loads the configured certificates and keys. Throws a KvraftError (CONFIG) if a file cannot be used. */
   constructor(
     env: Env,
     config: ServerConfig,
@@ -78,7 +83,7 @@ export class ServerSecurity {
     this.#warn(host, servers.length);
   }
 
-  /** Begins to watch the files. */
+  /** Starts polling the certificate and key files for changes. */
   start(server: Guarded): void {
     this.#server = server;
     if (this.tls !== undefined || this.authenticatesPeers) this.#reloadLater();
@@ -88,14 +93,17 @@ export class ServerSecurity {
     this.#timer?.cancel();
   }
 
-  /** Returns what a port for these roles demands. */
+  /** Returns the TLS settings and cluster keys for a port that accepts `roles`: clients, peers or both. */
   ofPort(roles: readonly HelloRole[]): PortSecurity {
     const role = roles.includes("client") ? "client" : "peer";
     const files = role === "client" ? this.tls : this.#peerTls;
     return { tls: files && { files, role }, keys: this.#keys };
   }
 
-  /** Returns why a connection that has passed its `PortGuard` may not say this hello, or undefined. */
+  /**
+   * Checks that a connection's credentials match the role and node id that it claims in its handshake. Returns an error
+   * message, or undefined if they do. The connection must already have passed `PortGuard`.
+   */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
     if (role === "client") return this.#problemOfClient(connection);
     if (this.tls !== undefined && !this.authenticatesPeers)
@@ -104,15 +112,15 @@ export class ServerSecurity {
   }
 
   /**
-   * Returns why a peer may not ask that node `nodeId` gets this profile, or undefined. A member that changes its name needs
-   * a certificate with both names.
+   * Checks that a peer's credentials allow it to register the node `nodeId` with the name and address in `profile`. Returns
+   * an error message, or undefined. To rename a member, the certificate must cover both the old and the new name.
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
     const certificate = this.#peerTls && connection.socket.certificate;
     return this.#problemOfPeer(connection, nodeId) ?? (certificate && problemOfName(certificate, profile));
   }
 
-  /** Reads all files now, from the paths in `config`. Files that cannot be used are logged, and the old content stays. */
+  /** Reloads certificates and keys from the given paths. If a file is unusable, logs an error and keeps the old content. */
   reload({ tls, peerTls, clusterKey }: SecurityConfig): void {
     if (this.tls !== undefined && tls !== undefined) this.tls.sources = tls;
     if (this.#peerTls !== undefined && peerTls !== undefined) this.#peerTls.sources = peerTls;
@@ -120,14 +128,14 @@ export class ServerSecurity {
     this.#reload(true);
   }
 
-  /** Closes each connection with a peer that would be refused now. Call this when the members have changed. */
+  /** Rechecks the credentials of all peer connections, and closes those that fail. Call when the members have changed. */
   recheckPeers(): void {
     if (!this.authenticatesPeers) return;
     for (const [link, nodeId] of this.#dialled) this.#drop(link, this.#problemOfPeer(link, nodeId));
     this.#server?.each("peer", (link) => this.#drop(link, this.problemOf(link, link.hello!)));
   }
 
-  /** Returns when the certificates expire. Of several CAs in one file, the first to expire counts. */
+  /** Returns the expiry times of the certificates in use. For a file with several CAs, returns the earliest time. */
   expiries(): { readonly use: Use; readonly notAfterMs: number }[] {
     const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
     const of = (use: Use, certificates: readonly (Certificate | undefined)[] = []) => {
@@ -183,7 +191,8 @@ export class ServerSecurity {
       const before = this.#problems.get(setting);
       const count = before?.text === error.message ? before.count + 1 : 1;
       this.#problems.set(setting, { text: error.message, count });
-      // One failed check is no error: it may have come between the copies of a certificate and of its key.
+      // When polling, log only the second failure in a row. The first may just mean that the operator has replaced a
+      // certificate, but not yet its key.
       if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
       return false;
     }

@@ -1,26 +1,37 @@
 /** A token is valid for this many ms. A stolen token is useless afterwards, and a client logs in about once an hour. */
 export const tokenLifeMs = 3_600_000;
-/** The leader makes a new signing key after this many ms. The key before it stays valid, for the tokens that it signed. */
+/**
+ * The leader replaces the key that signs login tokens after this many ms. Tokens signed with the previous key stay valid.
+ */
 export const signingKeyLifeMs = 24 * tokenLifeMs;
-/** At most this many passwords wait for argon2id. One is computed at a time, so the last one waits about 3 seconds. */
+/** The maximum number of passwords queued for hashing. They are hashed one at a time, so the last waits about 3 seconds. */
 export const hashesMax = 128;
-/** One address may use this many of the places of `hashesMax`, so that one attacker cannot take all. */
+/** The maximum number of passwords that one IP address may queue for hashing, so that one attacker cannot fill the queue. */
 export const addressHashesMax = 16;
-/** At most this many logins wait for the check of another password of the same user from the same address. */
+/** Logins with the same user name and IP address are checked one at a time. At most this many may wait behind the first. */
 export const followingLoginsMax = 64;
-/** This many wrong passwords in a row cause no delay, because people mistype. */
+/** Logins are throttled only after more than this many wrong passwords in a row, because people mistype. */
 export const freeFailures = 2;
-/** The first delay after wrong passwords, in ms. Each further wrong password doubles it. */
+/** How long logins are first blocked after too many wrong passwords, in ms. Each further wrong password doubles the time. */
 export const delayMsMin = 250;
-/** The longest delay, in ms. It allows one address about 3,000 guesses a day for each user and node. */
+/**
+ * The longest time for which logins are blocked after wrong passwords, in ms. It limits one IP address to about 3,000
+ * guesses a day for each user and node.
+ */
 export const delayMsMax = 30_000;
-/** Wrong passwords are forgotten after this many ms without another one. */
+/** The count of failed logins for a user and IP address is reset after this many ms without a failure. */
 export const failureMemoryMs = 900_000;
-/** Wrong passwords are remembered for this many pairs of user and address. A pair takes up to 700 bytes. */
+/** Failed logins are tracked for at most this many (user, IP address) pairs. A pair takes up to 700 bytes. */
 export const failurePairsMax = 10_000;
-/** The audit log records this many refusals in a second, and counts the rest. So a stranger cannot fill the disk quickly. */
+/**
+ * The audit log records at most this many refused or anonymous requests per second, and only counts the rest. This keeps an
+ * attacker from filling the disk quickly.
+ */
 export const auditedRefusalsMax = 50;
-/** At most this many characters wait for a slow audit file. Further records are only counted. */
+/** The size of the audit log's write buffer, in characters. While it is full, new records are dropped and counted. */
 export const auditBacklogMax = 4 * 1024 * 1024;
-/** While users are on, a connection may stay this many ms without a login. Idle strangers must not use up connections. */
+/**
+ * With authentication enabled, a client is disconnected after this many ms without a valid login, so that anonymous clients
+ * cannot use up all connections.
+ */
 export const loginMsMax = 10_000;

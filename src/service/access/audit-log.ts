@@ -14,8 +14,8 @@ interface Refused {
 }
 
 /**
- * Writes one line of JSON for each change of users or members, and for each refusal: see docs/permissions.md. A slow or
- * failing file never delays a request. The log says how many records it has left out.
+ * Writes one line of JSON for each change of users or members, and for each denied request: see docs/permissions.md. A slow
+ * or failing disk never delays a request. If the write buffer fills up, records are dropped, and their number is logged.
  */
 export class AuditLog {
   readonly #clock: Clock;
@@ -43,14 +43,14 @@ export class AuditLog {
     if (this.admitsAnother()) this.record({ event: "refusal", ...fields });
   }
 
-  /** Counts a record that a stranger can cause. Returns false if this second has had too many: the record is omitted. */
+  /** Rate-limits the records that anonymous clients can trigger. Call once per record; false means "drop the record". */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;
     if (!hasRoom) this.#omitted++;
     return hasRoom;
   }
 
-  /** Called several times a second. Once a second, reports omitted records and repeats a failed write. */
+  /** Called several times a second. Once a second, logs the number of dropped records and retries a failed write. */
   tick(): void {
     const startMs = this.#clock.monotonicMs();
     if (startMs - this.#second.startMs < 1000) return;
@@ -62,7 +62,10 @@ export class AuditLog {
     this.#write();
   }
 
-  /** Returns the listener for the state machine. It copies named fields only, so no hash or secret reaches the file. */
+  /**
+   * Returns a listener for the state machine that logs changes of users and denied commands. It logs only selected fields,
+   * so that no password hash or signing key reaches the file.
+   */
   listenerFor(users: Users): UsersListener {
     return {
       changed: ({ change }, user) =>
@@ -86,7 +89,7 @@ export class AuditLog {
     if (this.#isWriting || this.#backlog === "") return;
     this.#isWriting = true;
     const text = this.#backlog;
-    // A failed write may have left half a line.
+    // After a failed write, begin with a line break, because the file may end in a partial line.
     this.#append(this.#hasFailed ? `\n${text}` : text, (failure) => {
       this.#isWriting = false;
       if (failure !== undefined && !this.#hasFailed)

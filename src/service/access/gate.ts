@@ -8,9 +8,9 @@ import type { Problem } from "../command-limits.ts";
 import type { AuditLog } from "./audit-log.ts";
 import { missingRight } from "./missing-right.ts";
 
-/** Checks requests against the users and roles that this node has applied, and words the refusals. */
+/** Authorizes requests against this node's copy of the users and roles, and builds the error messages for denied ones. */
 export class Gate {
-  /** The cluster's wall time, for the expiry of tokens. A timer sets it, so that a request need not read a clock. */
+  /** The cluster's wall time in ms, used to detect expired tokens. A timer updates it, so requests need not read a clock. */
   wallMs = 0;
   readonly #users: Users;
   readonly #audit: AuditLog | undefined;
@@ -20,12 +20,12 @@ export class Gate {
     this.#audit = audit;
   }
 
-  /** Whether users are on. */
+  /** Whether authentication is enabled. */
   get isEnabled(): boolean {
     return this.#users.meta.isEnabled;
   }
 
-  /** Changes whenever users or roles change. */
+  /** The permission revision: a counter that grows whenever users or roles change. */
   get revision(): number {
     return this.#users.meta.revision;
   }
@@ -41,8 +41,8 @@ export class Gate {
   }
 
   /**
-   * Refuses a request that has no login, or an expired one, before the request takes any resources. Everything else is left
-   * to `refusalOf`, because this node may not have applied the newest permissions yet.
+   * A quick check before a request is queued: returns a refusal if a required login is missing or expired. Permissions are
+   * checked later, by `refusalOf`, because this node's copy of them may still be out of date.
    */
   earlyRefusalOf(asker: Asker, request: Request): Problem | undefined {
     const { login } = asker;
@@ -52,7 +52,8 @@ export class Gate {
 
   /** Returns the author to write into a command that `refusalOf` has just permitted. */
   authorOf(login: Login | undefined): Author {
-    // The permission revision of `nobody` is never the present one while users are on, so apply checks such a command again.
+    // With authentication enabled, `nobody` has an outdated `permissionRevision`. That makes the state machine check the
+    // command's permissions again when it applies the command.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,
@@ -61,7 +62,7 @@ export class Gate {
     };
   }
 
-  /** Records a permitted request of an administrator in the audit log. */
+  /** Writes an audit record for an administrative request that was permitted, such as a membership change. */
   record({ login, source }: Asker, request: string, details: object): void {
     if (login === undefined && this.#audit?.admitsAnother() === false) return;
     this.#audit?.record({

@@ -1,11 +1,14 @@
 import { delayMsMax, delayMsMin, failureMemoryMs, failurePairsMax, freeFailures } from "./access-limits.ts";
 
-/** Counts the wrong passwords of pairs of user and address, and says how long a pair must wait. Times are monotonic ms. */
+/**
+ * Throttles password guessing. Counts the failed logins of each (user, IP address) pair, and computes how long the pair must
+ * wait before its next attempt. Times are monotonic ms.
+ */
 export class LoginDelays {
-  /** Sorted by the time of the last wrong password. */
+  /** The number of failed logins and the time of the latest one, per (user, IP address) pair. Sorted by that time. */
   readonly #failures = new Map<string, { readonly count: number; readonly atMs: number }>();
 
-  /** Returns the time until the next password of this pair is checked; 0 or less if it is checked now. */
+  /** Returns how many ms this (user, IP address) pair must wait before its next login attempt; 0 or less for no wait. */
   waitMs(pair: string, nowMs: number): number {
     const { count = 0, atMs = 0 } = this.#failures.get(pair) ?? {};
     if (count <= freeFailures) return 0;

@@ -11,14 +11,20 @@ import type { ConnectionInfo } from "../connection-info.ts";
 import type { Replies, ReplyTo } from "../replies.ts";
 import type { Logins } from "./logins.ts";
 
-/** Returns who has sent a request. Only a member can name a user in the head of a request. */
+/**
+ * Returns the login under which a request runs, or undefined if it is anonymous. A client's request uses the login of its
+ * connection. A user named in `head` is trusted only if a peer has forwarded the request.
+ */
 export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestHead): Login | undefined {
   if (context?.peer === undefined) return context?.login;
   if ((head.options & isForwarded) === 0) return clusterLogin;
   return head.principal === 0 ? undefined : head;
 }
 
-/** The request type of each method that `KvService` does not check. A method that is missing here is refused. */
+/**
+ * Maps RPC methods to request types for the permission check. Reads, writes and watches are not listed, because `KvService`
+ * checks them. Any other unlisted method is refused.
+ */
 export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],
   [method.status, "status"],
@@ -33,7 +39,10 @@ export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.users, "users-status"],
 ]);
 
-/** Returns the arguments of a request for the audit log, or undefined if the request is not logged. `reader` stays put. */
+/**
+ * Decodes a request's arguments for the audit log, without advancing the given reader. Returns undefined if the RPC method
+ * `number` is not audited.
+ */
 export function auditDetailsOf(
   number: number,
   { source, offset, remaining }: ByteReader,
@@ -96,5 +105,5 @@ export class LoginRequests {
   }
 }
 
-/** The most memory that a waiting login takes, in bytes. */
+/** The memory charged to a connection for each pending login, in bytes. It is an upper bound. */
 const loginBytes = 4096;

@@ -29,7 +29,7 @@ export interface Origin extends Pick<Source, "remote"> {
   readonly certificateName?: string | undefined;
 }
 
-/** A successful login. The adapter puts `login` into the client's later requests. */
+/** The result of a successful login. The protocol adapter attaches `login` to the client's later requests. */
 export interface Admitted extends Grant {
   readonly login: Login | undefined;
 }
@@ -42,7 +42,7 @@ const notCurrent: Problem = {
   text: "This node cannot find out whether it knows the newest users",
 };
 
-/** Answers logins and questions about users on any node, independently of the network protocol. */
+/** Handles the requests to log in, hash a password and list users. Works on any node, with any network protocol. */
 export class Logins {
   readonly #options: LoginsOptions;
 
@@ -51,9 +51,9 @@ export class Logins {
   }
 
   /**
-   * Checks a credential, and calls `done` once, now or later. A node without a leader accepts what its own state accepts, so
-   * that status and stale reads still work. That is safe, because each request checks the user's generation again. The
-   * refusals of such a node are retryable.
+   * Checks a credential, and calls `done` once, now or later. A node that cannot reach a leader uses its own, possibly stale
+   * copy of the users, so that status requests and stale reads still work. It reports failed logins as retryable. If it
+   * accepts an outdated password, that login becomes invalid as soon as the node applies the password change.
    */
   login(credential: Credential, origin: Origin, done: (verdict: Verdict) => void): void {
     const { service, users, audit } = this.#options;
@@ -65,7 +65,7 @@ export class Logins {
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
         if (user === undefined && !service.gate.isEnabled) return done(anonymous);
-        // The log names only real users: an unknown name is often a password that was typed into the wrong field.
+        // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
         audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
         done(isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` });
       };
@@ -99,7 +99,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // A client whose login has ended has to log in again. It must not take the view of a stranger for its own.
+      // If the client has a login, check it as for `status`, which requires a valid one. Otherwise a client with an expired
+      // login would silently get the answer for anonymous clients.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });
@@ -111,7 +112,10 @@ export class Logins {
     else service.afterBarrier(answer);
   }
 
-  /** `user` is the user whose password was right. The password may have changed while it was checked. */
+  /**
+   * Completes a password login by issuing a token. `user` is undefined if the name or password was wrong. Also refuses the
+   * login if the user was deleted or got a new password during the check.
+   */
   #byPassword(user: User | undefined): Verdict {
     const { users, time } = this.#options;
     if (user === undefined || users.userOf(loginOf(user)) === undefined)
@@ -138,7 +142,7 @@ export class Logins {
   }
 }
 
-/** A certificate gets no token, because the token would outlive a revocation of the certificate. */
+/** Logs a user in by client certificate. Issues no token, because it would stay valid after the certificate is revoked. */
 function byCertificate(name: string | undefined, user: User | undefined): Verdict {
   if (user !== undefined) return { name: user.name, token: "", lifeMs: 0, login: loginOf(user) };
   if (name === undefined)

@@ -2,10 +2,10 @@ import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import { type Bytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
 
-/** A message shows at most this many bytes of a key, so that it fits into a refusal. */
+/** A "permission denied" message shows at most this many bytes of a key, so that the message fits into the error reply. */
 const shownBytesMax = 100;
 
-/** Names the first right that a request needs and `rights` lack, for example `permission to write the key "a"`. */
+/** Describes the first missing permission of a denied request, for example `permission to write the key "a"`. */
 export function missingRight(request: Request, rights: Rights): string {
   let missing = "";
   const lacks = (text: string) => {
@@ -21,7 +21,7 @@ export function missingRight(request: Request, rights: Rights): string {
   return missing;
 }
 
-/** Describes a key or a range in words. Longer keys than `bytesMax` are cut. */
+/** Describes a key or a range for a message. Keys longer than `bytesMax` are truncated. */
 export function describeKeys(keys: Bytes | KeyRange, bytesMax = shownBytesMax): string {
   const show = (key: Bytes) => {
     const part = key.subarray(0, bytesMax);

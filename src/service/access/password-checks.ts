@@ -14,7 +14,7 @@ export interface PasswordAttempt {
   readonly password: string;
   /** The client's address without the port. */
   readonly host: string;
-  /** Gets whether the password is right, or why it was not checked. */
+  /** Called with true or false for a right or wrong password, or with a `Problem` if the password was not checked. */
   readonly done: (verdict: boolean | Problem) => void;
 }
 
@@ -27,23 +27,32 @@ const busy: Problem = {
   status: "ErrBusy",
   text: "Too many passwords wait for their check; try again in a moment",
 };
-/** The hash of no known password. A name without a password is checked against it, so that the time tells no names. */
+/**
+ * A dummy hash for logins of unknown users and of users without a password. Checking it takes as long as checking a real
+ * hash, so the response time does not reveal which users exist.
+ */
 const decoyHash = `$argon2id$v=19$m=19456,t=2,p=1$${"A".repeat(43)}$${"A".repeat(43)}`;
 
 /**
- * Hashes and checks passwords, one at a time: that takes one thread and 19 MiB at most, however many clients log in. A right
- * password is recognized without argon2id from then on. Wrong passwords cause a growing delay.
+ * Hashes and verifies passwords with argon2id, one at a time, so that logins never use more than one thread and 19 MiB.
+ * Caches successful checks, so that repeated logins are fast. Throttles logins after wrong passwords.
  */
 export class PasswordChecks {
   readonly #clock: Clock;
   readonly #passwords: Passwords;
-  /** The first job is running. */
+  /** The queue of argon2id computations. The first one is running. */
   readonly #jobs: Job[] = [];
-  /** For each pair of address and user that has a job: its later attempts. Parallel guesses would escape the delay. */
+  /**
+   * Login attempts that wait for an earlier attempt with the same IP address and user name. If they were all accepted at
+   * once, an attacker could make many guesses before the first failure triggers the throttling.
+   */
   readonly #following = new Map<string, PasswordAttempt[]>();
-  /** Invented names have a table of their own, so that a flood of them cannot push out the delay of a real user. */
+  /** Throttles failed logins. Unknown names are tracked separately, so that a flood of them cannot evict real users. */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
-  /** A fast, salted digest of each user's right password. Each change of a user makes a new `User`, which has none. */
+  /**
+   * Caches a fast, salted hash of each verified password, so that the next login can skip argon2id. Changing a user replaces
+   * the `User` object, which invalidates the entry.
+   */
   readonly #digests = new WeakMap<User, Bytes>();
 
   constructor(clock: Clock, passwords: Passwords) {
@@ -81,8 +90,8 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // The right password would have passed above. So this refusal tells that the guess is wrong, at no cost. Forget the
-      // digest, or an attacker with many addresses could guess as fast as the network allows.
+      // While a digest is cached, the right password succeeds even with a full queue, so "busy" reveals a wrong guess. Drop
+      // the digest. Otherwise an attacker could keep the queue full and test guesses without any throttling.
       if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }

@@ -1,12 +1,16 @@
 import { clusterLogin } from "../../kv/users/login.ts";
 import { type IndexRead, ownSource } from "../caller.ts";
 
-/** `isCurrent` is true if this node has applied every change that was acknowledged before the wait began. */
+/**
+ * Called when a `ReadBarrier` completes or fails. `isCurrent` is true if this node has applied every write that was
+ * acknowledged before the barrier was requested.
+ */
 export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
- * A read that returns nothing. The logins and new watches of one turn of the event loop wait for it together, so that they
- * are checked against the newest users and roles. It fails if no leader answers, or if this node is far behind.
+ * A linearizable read without data, used to wait until this node is up to date. The logins and new watches of one event loop
+ * turn share a barrier, and are then checked against the newest permissions. The barrier fails if no leader answers, or if
+ * this node is far behind.
  */
 export class ReadBarrier implements IndexRead {
   readonly type = "index";
@@ -26,7 +30,7 @@ export class ReadBarrier implements IndexRead {
     for (const run of this.waiting) run(false);
   }
 
-  /** Only commands have the last two outcomes. */
+  /** The interface `Caller` requires `done` and `unknown`, but they are never called for a read. */
   done(): void {}
   unknown(): void {}
 }

@@ -7,12 +7,15 @@ import type { Gate } from "./gate.ts";
 
 export type EachClient = (visit: (connection: Connection<ConnectionInfo>) => void) => void;
 
-/** Limits the time and the memory that a client without a valid login can take while users are on. */
+/**
+ * With authentication enabled, restricts clients without a valid login: refuses their large requests, and disconnects them
+ * after a timeout.
+ */
 export class Strangers {
   readonly #clock: Clock;
   readonly #gate: Gate;
   readonly #replies: Replies;
-  /** Since when each connection has had no valid login, in monotonic ms. */
+  /** When `sweep` first found each connection without a valid login, in monotonic ms. */
   readonly #sinceMs = new WeakMap<Connection<ConnectionInfo>, number>();
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
@@ -22,7 +25,7 @@ export class Strangers {
     this.#replies = replies;
   }
 
-  /** Refuses a stranger's large request while it is still arriving. Returns false for any other sender. */
+  /** Called while a large request is still arriving. If its client lacks a required login, refuses it and returns true. */
   refuseLarge(replyTo: ReplyTo): boolean {
     const { connection } = replyTo;
     if (connection.context?.purpose !== "client") return false;

@@ -24,7 +24,7 @@ export function signToken(
   return Buffer.from(writer.view()).toString("base64url");
 }
 
-/** Returns the claims of a token that one of the keys has signed, else undefined. The token may have expired. */
+/** Verifies and decodes a token. Returns undefined unless one of `keys` has signed it. Does not check for expiry. */
 export function claimsOf(
   token: string,
   keys: readonly SigningKey[],

@@ -192,7 +192,7 @@ class NativeSink implements WatchSink {
     this.#id = id;
   }
 
-  /** A new login on the connection also counts for its open watches, so that they can outlive a token. */
+  /** The connection's current login. A client can keep its watches open by logging in again before its token expires. */
   get login(): Login | undefined {
     return this.source.context?.login;
   }

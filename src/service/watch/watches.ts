@@ -79,7 +79,7 @@ export class Watches implements HistoryListener {
   #sweep = { number: 0, atMs: 0, revision: 0 };
   /** Whether the history was compacted since `sweep` last ran. */
   #wasCompacted = false;
-  /** The permission revision against which all watches were last checked. */
+  /** The value of `Gate.revision` when the permissions of all watches were last checked. */
   #checkedRevision = 0;
 
   constructor(options: WatchesOptions) {
@@ -92,7 +92,7 @@ export class Watches implements HistoryListener {
     return this.#count;
   }
 
-  /** The number of watches that wait for events which are no longer in memory. */
+  /** The number of lagging watches that wait for their events to be loaded from the store. */
   get behindCount(): number {
     return this.#behind.size + this.#catchingUp.size;
   }
@@ -109,8 +109,8 @@ export class Watches implements HistoryListener {
 
   /**
    * Opens a watch for the events from the revision `from` on. `from` may be above this node's current revision, because the
-   * client may have reconnected from a node that is further ahead. Calls the sink at once, with the first page or with a
-   * refusal. Returns undefined after a refusal. While users are on, the first page or the refusal may come later.
+   * client may have reconnected from a node that is further ahead. The sink gets the first page or a refusal: at once, or
+   * after a permission check if authentication is enabled. Returns undefined if the watch is refused at once.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
@@ -136,7 +136,7 @@ export class Watches implements HistoryListener {
     return watcher;
   }
 
-  /** Begins a watch if the newest permissions allow it. */
+  /** Starts a new watch if this node is up to date (`isCurrent`) and the user may read its range. Otherwise refuses it. */
   #admit(watcher: Watcher, isCurrent: boolean): void {
     if (this.#sources.get(watcher.sink.source)?.all.has(watcher) !== true) return;
     if (!isCurrent)
@@ -147,7 +147,7 @@ export class Watches implements HistoryListener {
     else if (this.#keepIfPermitted(watcher)) this.#begin(watcher);
   }
 
-  /** Ends a watch whose user may not read its range. Returns whether the watch goes on. */
+  /** Returns true if the watch's user may read the watched range. Otherwise ends the watch with an error. */
   #keepIfPermitted(watcher: Watcher): boolean {
     const problem = this.#options.gate.refusalOf(watcher.sink, {
       type: "watch",
@@ -221,7 +221,7 @@ export class Watches implements HistoryListener {
    * Sends events to the queued watchers until this event loop turn's budget is spent. Schedules another turn for the rest.
    */
   turnEnds(): void {
-    // Only this method sends events. So no event leaves between a revocation and this check.
+    // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#options.gate.revision) this.#checkPermissions();
     if (!this.#hasWork) return;
     const { clock, driver } = this.#options;
@@ -249,7 +249,7 @@ export class Watches implements HistoryListener {
     if (!isDue && !this.#wasCompacted) return;
     this.#wasCompacted = false;
     if (isDue) {
-      // A token expires without a change of the permissions.
+      // Recheck the watches even if no permission has changed, because a login token may have expired.
       if (this.#options.gate.isEnabled) this.#checkPermissions();
       this.#pages.shared.clear();
       this.#recent.dropUpTo(this.#sweep.revision);
