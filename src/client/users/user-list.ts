@@ -30,7 +30,7 @@ export interface AuthStatus {
   /** The user as whom this client is logged in. */
   readonly user: string | undefined;
   /**
-   * Whether the answering server authenticates other members, by `clusterKey` or `peerTls`. If not, an attacker can bypass
+   * False if the answering server has none of the settings `clusterKey`, `peerTls` and `tls`. An attacker can then bypass
    * the login by posing as a member. Undefined for non-administrators while authentication is enabled.
    */
   readonly checksPeers: boolean | undefined;
