@@ -31,7 +31,7 @@ const leftOut: ReadonlySet<number | undefined> = new Set([
   bootsKey[0],
   eventPrefix,
 ]);
-/** Prefixes of the internal rows that a backup copies unchanged: lease attachments, leases, the expiry index, users. */
+/** Key prefixes of the internal rows that a backup copies unchanged: leases, their attached keys, expiry times, users. */
 export const otherPrefixes: ReadonlySet<number | undefined> = new Set([
   attachedPrefix,
   leasePrefix,

@@ -58,7 +58,7 @@ export function parseCommandLine<Command extends Syntax>(
     ...general,
     ...commands.flatMap(({ flags }) => flags),
   ]);
-  // This comes first, because other errors would print the word after the flag.
+  // Check for --password first: other error messages could print the word after it, which is the password.
   if (given.some(({ name }) => name === "password"))
     throw usageError(
       "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
@@ -85,7 +85,7 @@ export function parseCommandLine<Command extends Syntax>(
   return { kind: "call", command, call: { settings, positionals: rest, flags, ...(program && { program }) } };
 }
 
-/** Returns the flags of a line by name, with their values. Never throws, so it also tells how to report a wrong line. */
+/** Returns the flags in `args` with their values. Never throws, so callers can find `-o json` even in an invalid line. */
 export function flagsIn(
   args: readonly string[],
   commands: readonly Syntax[],

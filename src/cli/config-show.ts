@@ -31,7 +31,7 @@ export const configShowCommand: Command = {
     "kvraft config show config/server1.yml",
   ],
   run: async (context, call) => {
-    // Here -o json is the format of the result, and not that of the server's log.
+    // Hide `-o json` from `sourceOf`, which would take it as the server's log format. Here it only formats the output.
     const source = sourceOf({ ...call, settings: { ...call.settings, format: "plain" } });
     const hasServers =
       call.settings.configPath === undefined && new GivenSettings({ ...context.environment }).hasServers;
@@ -57,7 +57,7 @@ async function clientSettings(context: Context, settings: Settings): Promise<Use
   const file = new GivenSettings({});
   const { servers, source, timeoutMs, clusterId, tls } = await resolveEndpoints(context, settings, file);
   const { environment } = context;
-  /** `given` has the flags and variables that can set the value, the strongest first. */
+  /** Builds one setting's output row. `given` holds the flags and variables that can set it, highest precedence first. */
   const row = (
     setting: string,
     value: string | boolean | undefined,

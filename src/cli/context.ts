@@ -124,7 +124,7 @@ export interface Environment {
   readonly KVRAFT_HISTFILE?: string | undefined;
   /** The user who logs in. The flag --user overrides this variable. */
   readonly KVRAFT_USER?: string | undefined;
-  /** The password of this user, or the path of a file that contains it. */
+  /** The password of the user who logs in. Alternatively, KVRAFT_PASSWORD_FILE names a file that contains it. */
   readonly KVRAFT_PASSWORD?: string | undefined;
   readonly KVRAFT_PASSWORD_FILE?: string | undefined;
   readonly XDG_CONFIG_HOME?: string | undefined;
@@ -144,7 +144,7 @@ export interface Output {
   /** Whether the terminal prints control sequences as text instead of obeying them (TERM=dumb). */
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
-  /** Set when this output turns texts into JSON (messages.ts): the output behind it, which writes texts unchanged. */
+  /** The underlying output, which writes text unchanged. Set only on a wrapper that converts text to JSON (messages.ts). */
   readonly plain?: Output;
   /**
    * Like `write`, with backpressure: resolves with true when `data` has been flushed, and with false when the write
@@ -199,7 +199,7 @@ export interface Command extends Syntax {
   /** The long description that `--help` prints below the summary. Lines have at most 120 columns. */
   readonly details?: string;
   readonly examples: readonly string[];
-  /** Whether the prompt lacks this command, because it takes over the process and its stderr, or serves the shell. */
+  /** Whether the command can be run only from a shell, and not at the interactive prompt. `server` is an example. */
   readonly isShellOnly?: true;
   /**
    * Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure.
@@ -238,7 +238,7 @@ export interface Settings {
   readonly endpoints: string | undefined;
   readonly user?: string | undefined;
   readonly timeoutMs: number | undefined;
-  /** Only at the prompt of `repl`: the timeout of its client, which may come from a file. */
+  /** The request timeout of the client that all commands in `repl` share. Unset outside the interactive prompt. */
   readonly clientTimeoutMs?: number;
   readonly tls?: ClientTlsConfig;
   readonly format: "plain" | "json";

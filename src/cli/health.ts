@@ -66,7 +66,10 @@ function waitOf({ flags }: Call): number {
   throw usageError(problem, healthCommand);
 }
 
-/** Judges the members that the leader names. A configured address that belongs to no member does not count. */
+/**
+ * Determines the cluster's health from the servers' statuses. If there is a leader, servers not in its member list are
+ * ignored.
+ */
 function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const leader = leaderOf(nodes);
   if (leader === undefined) {

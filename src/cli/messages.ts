@@ -14,7 +14,7 @@ import { jsonLine } from "./output.ts";
 
 type WithStderr = Pick<Context, "stderr">;
 
-/** Returns the stderr for a command. For JSON it turns each written text into a note. */
+/** With -o json, wraps `stderr` so that each write becomes a line `{"note":...}`. Otherwise returns `stderr` itself. */
 export function stderrFor(format: Settings["format"], stderr: Output): Output {
   if (format === "plain") return stderr;
   return {
@@ -24,14 +24,14 @@ export function stderrFor(format: Settings["format"], stderr: Output): Output {
   };
 }
 
-/** Reports an error. `more` continues its message. */
+/** Prints an error to stderr, with `more` appended to its message. */
 export function tellError(context: WithStderr, error: unknown, more = ""): void {
   const isBrief = error instanceof UsageError && context.stderr.plain !== undefined;
   const code = codeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
   tellProblem(context, code, (isBrief ? error.problem : describeError(error)) + more, failedOutcomeOf(error));
 }
 
-/** Reports a failure or a negative answer that is no exception. `code` names it in JSON. */
+/** Prints a problem such as "key not found" to stderr. `code` and `outcome` are printed only with -o json. */
 export function tellProblem({ stderr }: WithStderr, code: string, text: string, outcome?: string): void {
   if (stderr.plain === undefined) stderr.write(`${text}\n`);
   else stderr.plain.write(jsonLine({ error: { code, message: bare(text), outcome } }));

@@ -1,22 +1,24 @@
 import { alignColumns, cellOf } from "./columns.ts";
 
-/** The width of a terminal that nobody has resized. */
+/** The width that tables should fit into: the default width of a terminal. */
 const columnsMax = 80;
 
 export interface Column<Row> {
   readonly title: string;
-  /** The explanation below the table. */
+  /** An explanation of the column, printed in the legend below the table. */
   readonly meaning?: string;
   /** Whether the column is left out when no row has a value. */
   readonly isOptional?: true;
-  /** Whether users choose the values, which may therefore be long. */
+  /**
+   * Whether the values may be long, like names and addresses. Such columns move to a second line if the table is too wide.
+   */
   readonly isLong?: true;
   cell(row: Row): string | number | undefined;
 }
 
 /**
- * Formats a table, its notes and the meanings of its columns, for 80 columns. When a row does not fit, each row gets a
- * second line for its long cells. No word is ever cut.
+ * Formats a table with notes and a legend, for a terminal 80 characters wide. If any row is too wide, the `isLong` cells of
+ * every row move to a second line. Words are never split.
  */
 export function narrowTable<Row>(
   all: readonly Column<Row>[],

@@ -84,7 +84,7 @@ function statusOf(nodes: readonly NodeStatus[]): number {
   return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
 }
 
-/** Formats the table of `kvraft status`. The meanings do not name a role, so that `grep leader` finds only the leader. */
+/** Formats the table of `kvraft status`. Its legend avoids role names, so that `grep leader` does not match the legend. */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
   // An unreachable node reports nothing, but the leader knows its name and its lag.

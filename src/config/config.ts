@@ -14,13 +14,13 @@ export function peerAddressOf({ host, port, peerPort = port }: ListedServer): Ad
   return { host, port: peerPort };
 }
 
-/** The paths of the PEM files of a listener. */
+/** The TLS settings of a server port. `cert`, `key`, `ca` and `crl` are paths of PEM files. */
 export interface TlsConfig {
   readonly cert: string;
   readonly key: string;
   /** The CAs that may sign the certificate of the other side: the setting `tls.clientCa` or `peerTls.ca`. */
   readonly ca?: string | undefined;
-  /** The revocation lists, one of each CA. */
+  /** The path of a PEM file that holds one certificate revocation list per CA. */
   readonly crl?: string | undefined;
   readonly clientAuth: "none" | "optional" | "required";
 }
@@ -30,7 +30,7 @@ export interface SecurityConfig {
   readonly tls?: TlsConfig;
   /** Mutual TLS between the members. */
   readonly peerTls?: TlsConfig;
-  /** The paths of the keys with which members prove their membership. A server uses the first, and accepts each. */
+  /** Paths of the shared secrets that authenticate members to each other. A server uses the first, but accepts any. */
   readonly clusterKey?: readonly string[];
 }
 
@@ -65,13 +65,13 @@ export interface ServerConfig extends SecurityConfig {
   readonly http?: HttpSettings;
   /** The data folder: an absolute path, or a path relative to the current folder. */
   readonly dataDir: string;
-  /** The file that records changes of users and members, and refusals. Absent if there is no audit log. */
+  /** The path of the audit log, which records changes to users and members, and denied access. Absent if it is off. */
   readonly auditLog?: string;
   readonly timings: Timings;
   readonly limits: Limits;
   readonly history: History;
   readonly logLevel: LogLevel;
-  /** Undefined means `text`. */
+  /** The format of the server's log lines. Default: `text`. */
   readonly logFormat?: LogFormat | undefined;
   /** A request that takes this many ms is logged; 0 logs none. Undefined means `defaultSlowRequestMs`. */
   readonly slowRequestMs?: number | undefined;

@@ -70,7 +70,7 @@ export class GivenSettings {
     return this.#variables.has(variableOf("servers"));
   }
 
-  /** The settings that the parser has read. A list or a mapping is represented by its parts. */
+  /** The settings read so far, for `kvraft config show`. Lists only leaves: `limits.keyBytes`, but not `limits` itself. */
   get used(): UsedSetting[] {
     const paths = [...this.#used.keys()];
     const hasParts = (whole: string) =>
@@ -78,7 +78,7 @@ export class GivenSettings {
     return [...this.#used.values()].filter(({ setting }) => !hasParts(setting));
   }
 
-  /** Records a setting for `used`. A lookup that finds nothing does not erase a default. */
+  /** Records a setting's value and source for `kvraft config show`. Null (not set) never replaces an earlier record. */
   record(setting: string, value: string | null, source = "the default"): void {
     if (value !== null || !this.#used.has(setting)) this.#used.set(setting, { setting, value, source });
   }

@@ -5,15 +5,17 @@ import type { Mapping } from "./yaml-mapping.ts";
 /** The HTTP port of a server: health checks, metrics, the JSON API and the console. */
 export interface HttpSettings {
   readonly listen: Address;
-  /** Whether anybody may write while users are off, even if `listen` is no loopback address. */
+  /**
+   * Whether to allow HTTP writes while authentication is off. If `listen` is a loopback address, they are allowed anyway.
+   */
   readonly allowWrites: boolean;
-  /** Further host names that the URLs of the API may have while users and TLS are off. */
+  /** Additional names that the API accepts in the Host header. It is checked only while authentication and TLS are off. */
   readonly hosts: readonly string[];
   /** The maximum number of HTTP connections. */
   readonly connections: number;
 }
 
-/** With fewer connections, there would not be room for a request, an event stream and a health check together. */
+/** The lowest allowed `http.connections`. It leaves room for a request, an event stream and a health check at once. */
 export const httpConnectionsMin = 8;
 
 /**

@@ -2,12 +2,12 @@ import { type ListedServer, serversMax } from "./config.ts";
 import { readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
-/** With this value of `me`, the host name decides the place of the server. All machines can then share one file. */
+/** With `me: hostname`, a server finds its entry in `servers` by its host name, so all machines can share one file. */
 export const byHostName = "hostname";
 
 /**
- * Reads the setting `me`, and returns the place of this server in the list of servers. Records a problem and returns
- * undefined unless `me` selects exactly one server. `servers` is undefined when the list has a problem itself.
+ * Reads the setting `me`, and returns this server's index in `servers`. Records an error and returns undefined unless `me`
+ * selects exactly one server. `servers` is undefined if that list is invalid.
  */
 export function readOwnPlace(
   file: Mapping,
@@ -29,8 +29,8 @@ export function readOwnPlace(
 }
 
 /**
- * Returns the places of the servers whose `name` or `ip` is this host name. One of the two names may lack the end of the
- * domain: db1 matches db1.example.org, but db1.example.net does not.
+ * Returns the indexes of the servers whose `name` or `ip` matches `hostName`. Either side may omit the domain: db1 matches
+ * db1.example.org, but db1.example.net does not.
  */
 export function placesOfHost(servers: readonly ListedServer[], hostName: string): number[] {
   const own = `${hostName.toLowerCase()}.`;

@@ -24,8 +24,8 @@ export interface Reload {
 }
 
 /**
- * Merges a reloaded configuration (`file`) into the `running` one. Only `logLevel`, `history` and the `liveLimits` take
- * effect at once. The result also lists what changed, and which changes need a restart.
+ * Merges a reloaded configuration (`file`) into the `running` one. Only `logLevel`, `history`, the `liveLimits` and changes
+ * within `tls`, `peerTls` and `clusterKey` take effect at once. Also lists what changed, and what needs a restart.
  */
 export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload {
   const changed: string[] = [];
@@ -61,7 +61,7 @@ export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload 
   const security: SecurityConfig = {};
   for (const key of ["tls", "peerTls", "clusterKey"] as const) {
     if (JSON.stringify(running[key]) === JSON.stringify(file[key])) continue;
-    // Other files take effect at once. Turning a setting on or off needs a restart.
+    // Turning TLS or the cluster key on or off needs a restart. Other changes, such as new paths, take effect at once.
     const isSwitched = running[key] === undefined || file[key] === undefined;
     (isSwitched ? restart : changed).push(key);
     if (!isSwitched) Object.assign(security, { [key]: file[key] });

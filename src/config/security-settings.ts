@@ -2,10 +2,12 @@ import type { ClientTlsConfig, ListedServer, SecurityConfig, TlsConfig } from ".
 import { readPath, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
-/** A rotation needs two cluster keys. Each further key costs one HMAC for each stranger that dials. */
+/**
+ * The maximum number of cluster keys. Key rotation needs two. Each key adds one HMAC to the cost of refusing an intruder.
+ */
 const clusterKeysMax = 4;
 
-/** Reads `tls`, `peerTls` and `clusterKey`. Refuses each combination that looks safe and leaves a way in. */
+/** Reads `tls`, `peerTls` and `clusterKey`. Refuses unsafe combinations, such as client TLS with unauthenticated peers. */
 export function readSecurity(file: Mapping, servers: readonly ListedServer[] = []): SecurityConfig {
   const tls = readTls(file);
   const peerTls = readPeerTls(file);
@@ -19,7 +21,7 @@ export function readSecurity(file: Mapping, servers: readonly ListedServer[] = [
   return { ...(tls && { tls }), ...(peerTls && { peerTls }), ...(clusterKey && { clusterKey }) };
 }
 
-/** Reads `tls` of a client. An empty mapping turns TLS on, with the CAs of the runtime. */
+/** Reads the `tls` section of a client's configuration. `tls: {}` turns TLS on and trusts the runtime's default CAs. */
 export function readClientTls(file: Mapping): ClientTlsConfig | undefined {
   if (!file.has("tls")) return undefined;
   const from = file.mapping("tls");
@@ -68,7 +70,7 @@ function readClusterKey(file: Mapping): string[] | undefined {
   return paths;
 }
 
-/** Returns the mapping `name`, which may have `keys`. Undefined if neither the file nor a variable mentions it. */
+/** Returns the configuration section `name`, allowing only `keys` in it. Undefined if no file or variable sets it. */
 function sectionOf(
   file: Mapping,
   name: string,

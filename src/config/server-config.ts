@@ -96,7 +96,7 @@ export const serverKeys = [
   "levelMax",
 ] as const;
 
-/** Returns the settings `logFormat` and `slowRequest`, unless they have their defaults. */
+/** Reads the settings `logFormat` and `slowRequest`. A setting that has its default value is omitted from the result. */
 function readLogging(file: Mapping): Pick<ServerConfig, "logFormat" | "slowRequestMs"> {
   const logFormat = readWord<LogFormat>(file, "logFormat", ["text", "json"], "text");
   const slowRequestMs = readDuration(

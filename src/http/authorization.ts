@@ -15,7 +15,7 @@ export function parseAuthorization(header: string): Credential {
   return passwordOf(pair.slice(0, colon), pair.slice(colon + 1));
 }
 
-/** Applies the limits that the native protocol has for a name and a password. Throws an HttpError. */
+/** Builds a password credential. Throws an HttpError if the name or password exceeds the native protocol's limits. */
 export function passwordOf(user: string, password: string): Credential {
   if (password === "" || toUtf8(user).length > nameBytesMax || toUtf8(password).length > passwordBytesMax)
     throw unauthenticated("The name or the password is wrong");

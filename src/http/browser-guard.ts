@@ -1,4 +1,4 @@
-/** Keeps a web page from using the browser of its visitor to reach a server that only the visitor can reach. */
+/** Stops a malicious web page from reaching a private kvraft server through its visitor's browser. */
 import { canonicalHost, placeOf } from "../lib/address.ts";
 import { HttpError, quoted } from "./http-error.ts";
 import type { RequestHead } from "./wire/request-head.ts";
@@ -6,7 +6,7 @@ import type { RequestHead } from "./wire/request-head.ts";
 /** Throws if a browser says that a page of another origin has made the request (cross-site request forgery). */
 export function checkOrigin({ headers }: RequestHead): void {
   const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
-  // Browsers send Sec-Fetch-Site only to HTTPS and loopback. They send Origin with every request that may write.
+  // Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. Otherwise use Origin, which they send on all writes.
   const isOwn =
     site === undefined
       ? origin === undefined || origin.replace(/^https?:\/\//, "") === headers.get("host")
@@ -16,8 +16,8 @@ export function checkOrigin({ headers }: RequestHead): void {
 }
 
 /**
- * Throws unless the header Host has an IP address, `localhost` or one of `names`. Any other name may belong to an attacker
- * who has pointed it at this server (DNS rebinding). The browser then takes the attacker's page for one of this server.
+ * Throws unless the Host header is an IP address, `localhost` or one of `names`. This prevents DNS rebinding, in which
+ * attackers point their own domain at this server, so that browsers treat their page and this API as the same origin.
  */
 export function checkHost({ headers }: RequestHead, names: readonly string[]): void {
   const host = (headers.get("host") ?? "localhost").replace(/:\d{0,5}$/, "").toLowerCase();

@@ -2,13 +2,13 @@ import { KVError, type Outcome } from "../client/kv-error.ts";
 import type { Status } from "../kv/result-status.ts";
 import { type HttpResponse, jsonResponse } from "./wire/response.ts";
 
-/** A request has failed. The client gets `status`, and the other fields as JSON. */
+/** The failure of an HTTP request. It becomes a response with the HTTP status `status` and a JSON body. */
 export class HttpError extends Error {
   readonly status: number;
   readonly code: string;
   readonly outcome: Outcome;
   readonly headers: Record<string, string> = {};
-  /** Only with the code `ErrCompacted`. */
+  /** The oldest revision that is still readable. Set only if `code` is `ErrCompacted`. */
   oldestRevision: number | undefined;
 
   constructor(status: number, code: string, message: string, outcome: Outcome = "refused") {
@@ -42,7 +42,7 @@ export function quoted(text: string): string {
   return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
 }
 
-/** The failures that have an HTTP status of their own. Any other final failure is a conflict with the data: 409. */
+/** Maps kvraft's error codes to HTTP statuses. For other codes, `httpErrorOf` chooses the status by the error's outcome. */
 const statusByCode = new Map<string, number>([
   ["NoKeyValue", 400],
   ["ErrUnauthenticated", 401],
@@ -57,7 +57,7 @@ const statusByCode = new Map<string, number>([
   ["ErrQuota", 507],
 ] satisfies [Status, number][]);
 
-/** Converts an expected failure into an HttpError. Only a 504 may have changed data. Rethrows any other error. */
+/** Converts a KVError to an HttpError, and rethrows unexpected errors. Only status 504 means that data may have changed. */
 export function httpErrorOf(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
   if (!(error instanceof KVError)) throw error;

@@ -18,7 +18,7 @@ export interface HttpHost {
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "clientBytes">;
   readonly log: (level: LogLevel, line: string) => void;
   readonly build: { readonly version: string; readonly commit: string; readonly runtime: string };
-  /** The address of this server's native port. */
+  /** The address at which this server speaks kvraft's own binary protocol. */
   readonly address: Address;
   readonly gateway: ServerGateway;
   readonly monitor: ServerMonitor;
@@ -30,7 +30,7 @@ export interface HttpHost {
 
 export type LoggedIn = Grant & { readonly login: Login | undefined };
 
-/** server/gateway.ts implements and documents this. */
+/** Lets the HTTP port connect to its own server, log users in and query peers. Implemented in server/gateway.ts. */
 interface ServerGateway {
   readonly connectionsMax: number;
   readonly usersAreOn: boolean;
@@ -55,7 +55,7 @@ export interface Figures {
   readonly latency: { readonly boundsMs: readonly number[]; readonly counts: readonly number[] };
 }
 
-/** server/monitor/monitor.ts implements and documents this. */
+/** The server's metrics and health checks. Implemented in server/monitor/monitor.ts. */
 interface ServerMonitor {
   scrape(accept?: string): { readonly contentType: string; readonly body: string };
   checks(
@@ -73,6 +73,6 @@ export type ParsedTransaction = (
 export interface BackupFile {
   readonly bytes: number;
   readonly chunks: AsyncIterable<Bytes>;
-  /** Frees the space of the file. */
+  /** Closes the temporary backup file, which frees its disk space. */
   close(): void;
 }

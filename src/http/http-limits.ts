@@ -4,41 +4,44 @@ export const headBytesMax = 256 * 1024;
 export const headersMax = 100;
 /** The maximum size of a JSON body, in bytes. The event loop parses a body in one step, and Raft waits meanwhile. */
 export const jsonBytesMax = 256 * 1024;
-/** The maximum size of a body that needs no login, in bytes. The longest name and password fit, with escapes. */
+/** The maximum body size for routes that need no login, in bytes. It fits a login with the longest name and password. */
 export const publicBodyBytesMax = 16 * 1024;
-/** A connection stops reading when this many bytes of input are unused. A stream waits when this many bytes are unsent. */
+/** Backpressure per connection: reading pauses at this many unparsed bytes, a streamed response at this many unsent. */
 export const bufferedBytesMax = 64 * 1024;
 
 /**
- * How long a client may take, in ms: for the TLS handshake and the first head together, for each later head, and for each
- * `progressBytesMin` bytes of a body.
+ * The timeout for receiving a request, in ms. It applies to the request line and headers (including any TLS handshake), and
+ * then restarts for every `progressBytesMin` bytes of the body.
  */
 export const receiveMsMax = 10_000;
-/** A client that sends or reads fewer bytes than this in its time counts as stuck. */
+/** A client is disconnected unless it sends this many body bytes per `receiveMsMax`, or reads this many per `sendMsMax`. */
 export const progressBytesMin = 16 * 1024;
-/** How long a client may take to read `progressBytesMin` bytes, in ms. The buffers of TCP hide the first megabytes. */
+/** How long a client may take to read `progressBytesMin` bytes of a response, in ms, once the TCP buffers are full. */
 export const sendMsMax = 60_000;
-/** How long a connection may be unused, in ms. Longer than a minute, the default interval of Prometheus. */
+/** An idle connection is closed after this many ms. This outlasts Prometheus's default scrape interval of one minute. */
 export const idleMsMax = 75_000;
-/** How long a connection discards input after its last response, in ms. An earlier close could destroy the response. */
+/**
+ * How long a connection keeps discarding input after its last response, in ms. Closing with unread input causes a TCP
+ * reset, which could make the client lose that response.
+ */
 export const lingerMsMax = 2_000;
 /** When the server stops, it closes all connections after this many milliseconds. */
 export const stopMsMax = 200;
-/** Milliseconds between two checks of the time limits above. */
+/** The interval, in ms, at which the listener closes connections that have timed out. */
 export const sweepEveryMs = 1_000;
 
-/** After this many milliseconds of a turn of the event loop, further parsing and encoding waits for the next turn. */
+/** The time budget for HTTP parsing and encoding per event loop turn, in ms. Further work waits for the next turn. */
 export const turnMsMax = 2;
-/** A step with at most this many bytes of input is short. The head of an ordinary request fits. */
+/** Parsing at most this many bytes, such as typical request headers, uses the queue for short tasks in `TurnBudget`. */
 export const shortStepBytesMax = 2048;
-/** One step encodes about this many characters of JSON, which takes up to 2 ms. */
+/** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
 export const jsonPieceLength = 128 * 1024;
 
 /** The time limit of a call to the cluster, in ms. It outlasts several elections. */
 export const callMsMax = 5_000;
 /**
- * The share of the connections that each kind of work may take; one is always allowed. The rest stays free for health
- * checks. A backup takes a thread, and disk space for the whole database, so only one runs at a time.
+ * The concurrency limit for each kind of work, as a fraction of the connection limit. The remaining connections stay free
+ * for health checks. Every limit is at least 1, so backups run one at a time: each needs a thread and much disk space.
  */
 export const connectionShares = {
   requests: 1 / 2,
@@ -46,18 +49,20 @@ export const connectionShares = {
   "checks of passwords": 1 / 8,
   backups: 0,
 };
-/** The share of `limits.clientBytes` for bodies that wait for the cluster. Each is copied a few times on its way. */
+/**
+ * The fraction of `limits.clientBytes` that pending request bodies may use. It is low because each is copied a few times.
+ */
 export const bodyShareMax = 1 / 4;
-/** Milliseconds between two progress events of a stream. They keep proxies from closing a quiet stream. */
+/** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
 export const keepAliveEveryMs = 15_000;
 
-/** The number of rows in a list without the parameter `limit`, and the highest `limit`. */
+/** The default and the maximum of the query parameter `limit`, the number of rows in a list response. */
 export const listRowsDefault = 1_000;
 export const listRowsMax = 10_000;
-/** A list ends after the row with which its keys and values reach this many bytes. */
+/** A list response takes no more rows once its keys and values total this many bytes. */
 export const listBytesMax = 1024 * 1024;
 
-/** The maximum number of open clients, one for each login and address. Each has a session and buffers. */
+/** The maximum number of internal KVClients that run HTTP requests. There is one per login and remote host. */
 export const clientsMax = 1024;
-/** A client is closed when no request has used it for this many milliseconds. */
+/** An internal KVClient (local-clients.ts) is closed when no HTTP request has used it for this many milliseconds. */
 export const clientIdleMsMax = 60_000;

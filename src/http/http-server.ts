@@ -49,7 +49,7 @@ export class HttpServer {
   #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
     return this.#route(head, exchange).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
-      // For Basic, a browser would open its own dialog in front of the console's.
+      // Ask the web console for Bearer authentication. Basic would make the browser open its own login dialog.
       const scheme = head.headers.has("kvraft-console") ? "Bearer" : "Basic";
       if (error.status === 401)
         error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;
@@ -81,7 +81,8 @@ export class HttpServer {
         },
       });
     } finally {
-      // A stream counts until its end. An ordinary request does not, so that slow readers cannot use up that limit.
+      // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
+      // slots. A watch or a backup keeps its slot until its response ends.
       if (route.counts === undefined) release();
       else exchange.defer(release);
     }

@@ -14,11 +14,11 @@ interface Kept {
   usedAtMs: number;
 }
 
-/** The clients through which HTTP requests reach this server. Requests with the same login share one client. */
+/** A pool of in-process KVClients that run HTTP requests. Requests with the same login and remote host share a client. */
 export class LocalClients {
   readonly #host: HttpHost;
   readonly #kept = new Map<string, Kept>();
-  /** Undefined after `close`. */
+  /** The timer that closes idle clients. Undefined after `close`. */
   #sweep: Timer | undefined;
 
   constructor(host: HttpHost) {
@@ -26,10 +26,10 @@ export class LocalClients {
     this.#closeIdle();
   }
 
-  /** Returns a client that stays open until the exchange ends. Throws an HttpError if too many clients are in use. */
+  /** Returns the client for `login`, and keeps it open until `exchange` ends. Throws an HttpError if too many are in use. */
   of(login: Login | undefined, exchange: Exchange): KVClient {
     const { remote } = exchange.socket;
-    // The audit log names the address of a user, so two machines do not share a client.
+    // Include the remote host in the pool key, so that the audit log attributes each request to the right machine.
     const name = login === undefined ? "" : JSON.stringify([login, remote.replace(/:\d+$/, "")]);
     const kept = this.#kept.get(name) ?? this.#open(name, login, remote);
     kept.requests++;

@@ -2,10 +2,12 @@ import type { Clock } from "../env/clock.ts";
 import type { Dialer, Socket, SocketHandler } from "../env/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
-/** A local socket accepts at most this many bytes that the other side has not read. So one turn moves no more. */
+/** The most unread bytes that an in-process socket buffers. This also limits what it delivers per event loop turn. */
 const windowBytes = 256 * 1024;
 
-/** Returns a Dialer whose connections all lead to `accept` in this process, and appear there to come from `remote`. */
+/**
+ * Returns a Dialer for in-process connections. It passes their server end to `accept`, with `remote` as the peer address.
+ */
 export function localDialer(clock: Clock, remote: string, accept: (socket: Socket) => SocketHandler): Dialer {
   return {
     connect(_host, _port, opened) {
@@ -28,7 +30,7 @@ export function localDialer(clock: Clock, remote: string, accept: (socket: Socke
 
 class LocalSocket implements Socket {
   readonly remote: string;
-  /** The bytes never leave the process, so a port that demands TLS accepts them. */
+  /** Claims to be encrypted, so that a server that requires TLS accepts it. This is safe: no byte leaves the process. */
   readonly isEncrypted = true;
   readonly isInProcess = true;
   handler: SocketHandler | undefined;

@@ -8,15 +8,15 @@ import { bodyShareMax, callMsMax, connectionShares } from "./http-limits.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 
-/** The kinds of work that have a limit of their own. */
+/** The name of a concurrency limit in `connectionShares`, or "nothing" for work that is not limited. */
 export type Counted = keyof typeof connectionShares | "nothing";
 
-/** Decides whether a request may begin: by its origin, by its credentials, and by the work that is under way. */
+/** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
 export class RequestAdmission {
   readonly #host: HttpHost;
   readonly #isOpenForWrites: boolean;
   readonly #underWay = new Map<Counted, number>();
-  /** The bodies of the requests under way. They stay in memory until the cluster answers, even if their clients leave. */
+  /** The total size of pending request bodies. A body stays in memory until the cluster answers, even after a disconnect. */
   #bodyBytes = 0;
 
   constructor(host: HttpHost) {
@@ -28,13 +28,15 @@ export class RequestAdmission {
     return this.#isOpenForWrites || this.#host.gateway.usersAreOn;
   }
 
-  /** Returns the user of the request, or rejects with an HttpError. The service checks the user's permissions later. */
+  /**
+   * Checks a request's origin and credentials, and returns its login or rejects with an HttpError. Roles are checked later.
+   */
   async admit(head: RequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
     const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head);
     const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
-    // With users or TLS, a page under a foreign name lacks the password or fails the check of the certificate.
+    // Guard against DNS rebinding. Authentication or TLS already stops it: the attacker has no password or certificate.
     if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
@@ -56,7 +58,7 @@ export class RequestAdmission {
   }
 
   async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
-    // A flood of passwords must not keep out the users who have a token or a certificate.
+    // Limit only password checks, so that a flood of them cannot lock out users who have a token or a certificate.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
@@ -77,7 +79,9 @@ export class RequestAdmission {
     }
   }
 
-  /** Counts one piece of work until the returned function is called. Throws an HttpError at the limit. */
+  /**
+   * Takes a slot of the concurrency limit `kind`, and returns a function that frees it. Throws an HttpError at the limit.
+   */
   reserve(kind: Counted, bodyBytes = 0): () => void {
     const count = this.#underWay.get(kind) ?? 0;
     if (

@@ -7,7 +7,7 @@ import { withClient } from "../with-client.ts";
 type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &
   Partial<Omit<Command, "run">>;
 
-/** Checks the arguments before a password is asked for, and returns the work of the command. */
+/** Validates a command's arguments before any password prompt. Returns the function that sends the command's requests. */
 type Prepare<Result> = (
   call: Call,
   context: Context,
@@ -30,7 +30,7 @@ export function changingCommand(description: Description, prepare: Prepare<void>
   });
 }
 
-/** Makes a command that prints the text that its work returns. Undefined means that the user or role does not exist. */
+/** Makes a command that prints its result, such as `role show`. An undefined result is reported as "not found". */
 export function showingCommand(description: Description, prepare: Prepare<string | undefined>): Command {
   return commandOf(description, prepare, (text, { stdout, stderr }) => {
     if (text === undefined)
@@ -40,7 +40,7 @@ export function showingCommand(description: Description, prepare: Prepare<string
   });
 }
 
-/** By default, the command takes one argument for each `<word>` of its usage. */
+/** Makes a command for managing users and roles. By default, it takes one argument for each `<word>` in its `usage`. */
 function commandOf<Result>(
   description: Description,
   prepare: Prepare<Result>,

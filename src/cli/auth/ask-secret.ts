@@ -9,7 +9,7 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 export async function askSecret(question: string): Promise<string> {
   const { stdin, stderr } = process;
   const wasRaw = stdin.isRaw;
-  // The prompt of `repl` must not get the keys: it would show them, and write them into its history.
+  // Detach the other stdin listeners. Otherwise `repl` would echo the secret and save it in its history.
   const others = stdin.listeners("data") as ((chunk: Buffer) => void)[];
   for (const listener of others) stdin.off("data", listener);
   const input = new PassThrough();

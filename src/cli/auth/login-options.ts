@@ -6,8 +6,8 @@ import { KvraftError } from "../../lib/error.ts";
 import type { Context, Settings } from "../context.ts";
 
 /**
- * Returns the user of --user or KVRAFT_USER with the password, or no options without a user. The password comes from
- * KVRAFT_PASSWORD, from the file KVRAFT_PASSWORD_FILE, or from the terminal. Throws a KvraftError that shows no secret.
+ * Returns the user name (--user or KVRAFT_USER) and the password to log in with, or `{}` if no user is given. The password
+ * comes from KVRAFT_PASSWORD, the file named by KVRAFT_PASSWORD_FILE, or the terminal. Errors never quote the password.
  */
 export async function loginOptions(context: Context, settings: Settings): Promise<LoginOptions> {
   const user = settings.user ?? (context.environment.KVRAFT_USER || undefined);
@@ -34,7 +34,7 @@ async function passwordOf(context: Context, user: string): Promise<string> {
   return usablePassword(await context.askSecret(`Password of ${user}: `), "that was typed");
 }
 
-/** Returns the password in a file or a pipe. A line break at the end is not a part of it. */
+/** Decodes and validates a password that was read from a file or a pipe. Strips one trailing line break. */
 export function passwordIn(content: Bytes, source: string): string {
   return usablePassword(fromUtf8(content).replace(/\r?\n$/, ""), source);
 }
@@ -42,14 +42,14 @@ export function passwordIn(content: Bytes, source: string): string {
 export function usablePassword(password: string, source: string): string {
   const fail = (why: string) => new KvraftError("USAGE", `Cannot use the password ${source}: ${why}`);
   if (password === "") throw fail("it is empty");
-  // The runtime replaces all invalid bytes by this character, so different passwords would become equal.
+  // The runtime decodes invalid UTF-8 as U+FFFD. Refuse that character, or different passwords could become equal.
   if (password.includes("\ufffd")) throw fail("it is not valid UTF-8 text");
   if (password.includes("\n")) throw fail("it has more than one line");
   if (toUtf8(password).length > passwordBytesMax) throw fail(`it has more than ${passwordBytesMax} bytes`);
   return password;
 }
 
-/** Checks a name from the command line. Other tools take NAME:PASSWORD, so the error does not repeat the name. */
+/** Validates a user or role name. Errors do not quote it, in case the user typed NAME:PASSWORD as in other tools. */
 export function nameArgument(what: "user" | "role", name = ""): string {
   const fail = (why: string) => new KvraftError("USAGE", `Cannot use the name of the ${what}: ${why}`);
   const bytes = toUtf8(name).length;

@@ -26,13 +26,13 @@ export const benchFlags: readonly Flag[] = [
   { name: "prefix", value: "P", summary: "all keys begin with P (default kvraft-bench/)" },
 ];
 
-/** Without --key-count, the values of all keys have at most about so many bytes. */
+/** Without --key-count, the number of keys is limited so that their values total at most about this many bytes. */
 const defaultDataBytes = 64 * 1024 * 1024;
-/** No server accepts a longer value. */
+/** The largest value that a benchmark may write, in bytes. No server accepts a larger one. */
 const valueSizeMax = 16 * 1024 * 1024;
 const secondsMax = 1_000_000;
 
-/** Checks the flags, and adds a random part to the prefix, so that the keys of this run belong to no other program. */
+/** Parses the flags of `kvraft bench`. The key prefix gets a random part, so that the run touches no existing keys. */
 export function benchPlanOf({ flags }: Call, command: Syntax): BenchPlan {
   const read = <T>(name: string, wanted: string, parse: (text: string) => T | undefined) => {
     const text = flags.get(name);

@@ -14,7 +14,7 @@ const liveLineMs = 500;
 export class BenchRun {
   readonly #context: Context;
   readonly #plan: BenchPlan;
-  /** Writes and deletes the keys. The load has its own connections. */
+  /** The client that creates the benchmark's keys and deletes them afterwards. Measured requests use `#connections`. */
   readonly #client: Client;
   readonly #connections: Client[] = [];
   readonly #workload: Workload;
@@ -30,9 +30,9 @@ export class BenchRun {
     this.#line = new ProgressLine(context.stderr);
   }
 
-  /** Prints the report, and returns the exit status. */
+  /** Runs the benchmark, prints its report, and returns the exit status. */
   async run(format: Settings["format"]): Promise<number> {
-    // The prefix has no keys yet. This call fails if the user would not be allowed to delete them later.
+    // Delete the still empty prefix as a test: fail early if the user lacks the permission to clean up afterwards.
     await this.#client.deleteRange({ prefix: this.#plan.prefix });
     const release = this.#context.onInterrupt((status) => {
       this.#interruption = status;
@@ -99,7 +99,7 @@ export class BenchRun {
 
   async #cleanUp(): Promise<void> {
     const { prefix } = this.#plan;
-    // Close the connections first, so that they cannot repeat a write after the deletion.
+    // Close the benchmark's connections first, so that a retried write cannot recreate a key after the cleanup.
     await Promise.all(this.#connections.map((connection) => connection.close()));
     this.#line.show(() => "deleting the keys");
     try {

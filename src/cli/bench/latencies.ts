@@ -1,6 +1,6 @@
-/** Each bucket is this much wider than the one before, so a percentile is at most 1 % too high. */
+/** The number of histogram buckets between a latency and its double. With 70, a percentile is at most 1 % too high. */
 const bucketsPerDoubling = 70;
-/** The buckets reach from 1 microsecond to 38 hours. The last one also takes all longer times. */
+/** The histogram covers 1 to 2^37 microseconds (38 hours). Longer latencies go into the last bucket. */
 const doublings = 37;
 
 export interface LatencySummary {
@@ -16,7 +16,7 @@ export interface Bar {
   readonly count: number;
 }
 
-/** A histogram of times. Its memory does not grow with the length of a run. */
+/** A histogram of request latencies. It uses a fixed amount of memory. */
 export class Latencies {
   readonly #counts = new Float64Array(doublings * bucketsPerDoubling);
   #worstMs = 0;
@@ -29,7 +29,7 @@ export class Latencies {
     if (ms > this.#worstMs) this.#worstMs = ms;
   }
 
-  /** All figures are 0 when no time was added. */
+  /** Returns the percentiles and the worst latency. All are 0 if the histogram is empty. */
   summary(): LatencySummary {
     return {
       p50Ms: this.#percentileMs(0.5),
@@ -40,7 +40,7 @@ export class Latencies {
     };
   }
 
-  /** Returns one bar for each doubling of the time, from the shortest time to the longest. */
+  /** Returns the bars of a latency chart, each with twice the upper bound of the previous. Omits empty bars at both ends. */
   bars(): Bar[] {
     const bars = Array.from({ length: doublings }, (_, at) => {
       const counts = this.#counts.subarray(at * bucketsPerDoubling, (at + 1) * bucketsPerDoubling);

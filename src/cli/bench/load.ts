@@ -9,20 +9,20 @@ export interface LoadOptions<Connection> {
     nextKind(): RequestKind;
     send(kind: RequestKind, connection: Connection): PromiseLike<unknown>;
   };
-  /** The clients share these connections evenly. */
+  /** The connections to the cluster. The simulated clients (see `clients`) are spread evenly over them. */
   readonly connections: readonly Connection[];
-  /** Each client has at most one request under way. */
+  /** The number of simulated clients. Each has at most one request in flight. */
   readonly clients: number;
-  /** Requests per second of all clients together. Without a rate, a client sends as soon as it has its last reply. */
+  /** Target requests per second, over all clients. If undefined, each client sends again as soon as it gets a reply. */
   readonly rate?: number | undefined;
 }
 
-/** The latencies include the requests that failed or were not sent. */
+/** The measurements of one benchmark run. Its latencies also cover failed and `unsent` requests. */
 export interface LoadResult extends LatencySummary {
-  /** The requests that succeeded. */
+  /** The number of requests that succeeded. */
   readonly operations: number;
   readonly failures: number;
-  /** With a rate: the requests that still waited for a free client at the end. */
+  /** For a run at a fixed `rate`: how many requests were due but never sent, because all clients were busy. */
   readonly unsent: number;
   readonly seconds: number;
   readonly perSecond: number;
@@ -30,12 +30,16 @@ export interface LoadResult extends LatencySummary {
   readonly clientCpuUs: number;
 }
 
-/** The waiting times of the unsent requests are recorded in at most so many groups, because there may be billions. */
+/**
+ * A run at too high a rate may end with billions of unsent requests. Their waiting times are therefore added to the
+ * histogram in at most this many groups, not one by one.
+ */
 const unsentGroupsMax = 10_000;
 
 /**
- * One run of a benchmark. With a rate, each request is due at a fixed time, and its latency counts from that time. So a
- * pause of the servers shows in all requests that it has delayed, not only in the few that were under way.
+ * Sends the requests of one benchmark run and measures them. If `rate` is set, requests follow a fixed schedule, and
+ * latency is measured from the scheduled time. A server pause then affects every request that it delays, not only those in
+ * flight.
  */
 export class Load<Connection> {
   readonly latencies = new Latencies();
@@ -44,7 +48,7 @@ export class Load<Connection> {
   failures = 0;
   firstFailure: unknown;
   readonly #options: LoadOptions<Connection>;
-  /** The clients that wait for a request to become due. Each is a function that sends one. */
+  /** One callback per idle client. Calling it makes that client send the request that was scheduled for `dueMs`. */
   readonly #idle: ((dueMs: number) => void)[] = [];
   readonly #ended = Promise.withResolvers<void>();
   #startMs = 0;
@@ -117,7 +121,7 @@ export class Load<Connection> {
     };
     const failed = (error: unknown) => {
       this.#countFailure(error);
-      // Let timers run. A request that fails at once would otherwise be repeated without end.
+      // Yield to the event loop. Otherwise requests that fail immediately would loop forever and starve the timers.
       clock.soon(settled);
     };
     this.#idle.push(send);

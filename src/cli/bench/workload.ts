@@ -15,15 +15,15 @@ export interface WorkloadOptions {
   readonly distribution: (typeof distributions)[number];
   readonly valueBytesMin: number;
   readonly valueBytesMax: number;
-  /** The weight of each kind of request. */
+  /** The relative frequency of each kind of request. */
   readonly mix: Partial<Record<RequestKind, number>>;
   /** The most records that one scan reads. */
   readonly scanKeys: number;
 }
 
-/** The values are this many different parts of one random buffer, so that no request has to make a value. */
+/** The number of values that are prepared in advance, as slices of one random buffer, and reused by all writes. */
 const valueCount = 4096;
-/** One write of `fill` has at most so many keys, and about so many bytes. */
+/** The size limits for each batch that `fill` writes: a number of keys, and an approximate number of bytes. */
 const batchKeysMax = 500;
 const batchBytes = 128 * 1024;
 const batchesInFlight = 4;
@@ -53,7 +53,9 @@ export class Workload {
     return requestKinds[at]!;
   }
 
-  /** With `zipf`, the chance of the n-th key is about proportional to 1/n. */
+  /**
+   * Picks the key for the next request. With the `zipf` distribution, the n-th key's chance is about proportional to 1/n.
+   */
   nextKey(): string {
     const { distribution, keyCount } = this.#options;
     if (distribution === "sequential") return this.#keyAt(this.#serial++ % keyCount);
@@ -75,7 +77,7 @@ export class Workload {
     }
   }
 
-  /** Writes the keys from the number `from` on, in batches. Asks `goesOn` before each batch. */
+  /** Creates the benchmark's keys in batches, starting at key number `from`. Stops early if `goesOn` returns false. */
   async fill(client: Client, goesOn: (done: number) => boolean, from = 0): Promise<void> {
     const { keyCount, valueBytesMax } = this.#options;
     const batchKeys = Math.min(batchKeysMax, Math.ceil(batchBytes / valueBytesMax));
@@ -86,7 +88,7 @@ export class Workload {
         while (next < keyCount && goesOn(next))
           await client.batch(Array.from({ length: Math.min(batchKeys, keyCount - next) }, nextPut));
       } finally {
-        // After a failure the other writers must stop, too. Otherwise they would write while the keys are deleted.
+        // If this loop fails, stop the parallel `write` loops too, or they would keep adding keys during the cleanup.
         next = keyCount;
       }
     };

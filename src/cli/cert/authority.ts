@@ -15,10 +15,10 @@ export interface Validity {
   readonly notAfter: Date;
 }
 
-/** Every TLS library knows P-256, and its handshakes cost a server a fraction of those with RSA. */
+/** The algorithm for new keys. P-256 is widely supported, and costs a server much less per handshake than RSA. */
 const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
 
-/** Makes a CA. Its name gets a random end, so that an old and a new CA can be told apart during a rotation. */
+/** Creates a self-signed CA. Its name gets a random suffix, to tell the old and the new CA apart during a rotation. */
 export async function makeAuthority(name: string, validity: Validity): Promise<KeyPair> {
   const keys = await newKeys();
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
@@ -34,8 +34,8 @@ export async function makeAuthority(name: string, validity: Validity): Promise<K
 }
 
 /**
- * Issues a certificate with the common name `name`. With `hosts` it is for a server, which also shows it when it dials its
- * peers. Without, it is for a client, and no server can use it. It ends no later than the CA.
+ * Issues a certificate with the common name `name`. It expires no later than the CA. If `hosts` is empty, it is only a
+ * client certificate. Otherwise it is a server certificate, which the server can also use to connect to its peers.
  */
 export async function issue(
   ca: KeyPair,
@@ -63,8 +63,8 @@ export async function issue(
 }
 
 /**
- * Returns a revocation list with `certificates` and the entries of the list `before`. It is valid as long as the CA,
- * because an expired list locks everybody out. Throws if another CA has signed `before`.
+ * Returns a revocation list that adds `certificates` to the previous list, `before`. The list stays valid until the CA
+ * expires, because an expired list would lock everybody out. Throws if `before` was signed by another CA.
  */
 export async function revoke(ca: KeyPair, certificates: readonly string[], before?: string): Promise<string> {
   const { issuer, signer, keyId } = await open(ca);
@@ -75,7 +75,7 @@ export async function revoke(ca: KeyPair, certificates: readonly string[], befor
     certificates.map((text) => [new x509.X509Certificate(text).serialNumber, new Date()]),
   );
   for (const { serialNumber, revocationDate } of old?.entries ?? []) dates.set(serialNumber, revocationDate);
-  // Without a reason, the library writes an empty list of extensions, which BoringSSL refuses.
+  // Always give a revocation reason. Otherwise the X.509 library writes an empty extension list, which BoringSSL refuses.
   const reason = x509.X509CrlReason.privilegeWithdrawn;
   const list = await x509.X509CrlGenerator.create({
     ...{ ...signer, thisUpdate: issuer.notBefore, nextUpdate: issuer.notAfter, extensions: keyId },

@@ -36,7 +36,7 @@ const daysMax = 36_500;
 /** The folder that a `cert` command works in. */
 export class CertFolder {
   readonly path: string;
-  /** The name of the files of the CA, without the ending. */
+  /** The file name of the CA's certificate and key, without extension: `ca`, or `peer-ca` with --peer. */
   readonly caName: string;
   readonly #context: Context;
   readonly #call: Call;
@@ -50,7 +50,7 @@ export class CertFolder {
     this.#command = command;
   }
 
-  /** Returns the time of --days. It began an hour ago, because the clock of another machine may be behind. */
+  /** Returns a new certificate's validity period, from --days. It starts an hour in the past, to allow for clock skew. */
   validity(daysDefault: number): Validity {
     const text = String(this.#call.flags.get("days") ?? daysDefault);
     const days = /^\d+$/.test(text) ? Number(text) : 0;
@@ -90,7 +90,7 @@ export class CertFolder {
     return this.write({ [`${name}.crt`]: cert, [`${name}.key`]: key });
   }
 
-  /** Writes new files and prints their paths. Writes none if one exists. Only the owner can read a file `*.key`. */
+  /** Creates the files in `texts` and prints their paths. Writes nothing if any of them exists. `*.key` gets mode 0600. */
   async write(texts: Readonly<Record<string, string>>): Promise<number> {
     try {
       fs.mkdirSync(this.path, { recursive: true });
@@ -131,7 +131,7 @@ export async function readCertificates(context: Context, path: string): Promise<
   }
 }
 
-/** Loads the code that signs. The X.509 library needs the polyfill first, and the bundler does not keep that order. */
+/** Imports authority.ts after the polyfill that its X.509 library needs. The bundler would reorder static imports. */
 export async function loadAuthority(): Promise<typeof import("./authority.ts")> {
   await import("reflect-metadata");
   return import("./authority.ts");

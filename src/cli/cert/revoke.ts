@@ -30,7 +30,7 @@ export const certRevokeCommand: Command = {
         call.positionals.map((file) => readIssued(context, file, ca.cert)),
       );
       const disk = new BunDisk();
-      // Two commands at the same time would each write a list without the entries of the other.
+      // Lock the revocation list, so that concurrent `cert revoke` commands do not overwrite each other's entries.
       const lock = disk.lock(`${folder.path}/.${name}.lock`);
       if (lock === undefined)
         throw new KvraftError(

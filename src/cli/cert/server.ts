@@ -4,9 +4,9 @@ import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { CertFolder, daysFlag, dirFlag, loadAuthority, peerFlag } from "./cert-folder.ts";
 
-/** macOS refuses the certificate of a server that is valid for more than 825 days. */
+/** The default validity of a server certificate, in days. macOS refuses more than 825. */
 const daysDefault = 730;
-/** RFC 5280 allows no longer common name. */
+/** The maximum length of a certificate's common name (RFC 5280). */
 const nameLengthMax = 64;
 
 export const certServerCommand: Command = {

@@ -10,7 +10,7 @@ export const tlsFlags: readonly Flag[] = [
   { name: "insecure-skip-verify", summary: "use TLS, and trust any server" },
 ];
 
-/** Returns the TLS flags among the flags of a command line, as a part of `Settings`. */
+/** Converts flags such as --cacert into the `tls` field of `Settings`. Returns `{}` if no TLS flag was given. */
 export function tlsOfFlags(values: ReadonlyMap<string, string | true>): { tls?: ClientTlsConfig } {
   if (!tlsFlags.some(({ name }) => values.has(name))) return {};
   const [ca, cert, key] = ["cacert", "cert", "key"].map((name) => values.get(name)?.toString());
@@ -18,8 +18,8 @@ export function tlsOfFlags(values: ReadonlyMap<string, string | true>): { tls?: 
 }
 
 /**
- * Returns the TLS of a command, or nothing without TLS. For each part, a flag overrides a variable, and a variable the
- * file. The variable of the key is not KVRAFT_KEY, because `lock` and `watch` set that one for their child.
+ * Merges a client's TLS settings: flags override environment variables, which override the configuration file. Returns `{}`
+ * if TLS is off. The variable for --key is KVRAFT_KEY_FILE, because `lock` and `watch` already use KVRAFT_KEY.
  */
 export function resolveTls(
   flags: ClientTlsConfig | undefined,

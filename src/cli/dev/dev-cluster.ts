@@ -50,7 +50,7 @@ export class DevCluster {
   start(): void {
     const { dataDir, servers } = this.#plan;
     try {
-      // An existing key stays, because a server that has joined may have a copy. A crash can leave an empty one.
+      // Write a cluster key only if its file is missing or empty. A server that joined later may use a copy of the old key.
       const keyPath = devKeyPath(dataDir);
       if (Bun.file(keyPath).size === 0) writeFileSync(keyPath, newClusterKey(), { mode: 0o600 });
       const disk = new BunDisk();

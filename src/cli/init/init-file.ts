@@ -35,8 +35,8 @@ export function configurationOf(answers: Answers): string {
 }
 
 /**
- * Returns the setting `listen` for a server that is listed by a host name. Debian resolves the name of the own machine to
- * 127.0.1.1, where no other machine would reach the server.
+ * Returns `0.0.0.0:port` as the `listen` setting for a server that is listed by host name. Listening on the name itself
+ * could make the server unreachable: Debian resolves a machine's own name to the loopback address 127.0.1.1.
  */
 function listenOf({ servers, me }: Answers): string | undefined {
   const candidates = typeof me === "number" ? [servers[me]!] : servers;

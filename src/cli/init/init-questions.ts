@@ -6,7 +6,7 @@ import { type Address, parseAddress, parseFindableAddress, placeOf } from "../..
 export interface Question<Answer> {
   readonly flag: string;
   readonly text: string;
-  /** The answer of a user who only presses Enter. Undefined when no answer is safe to assume. */
+  /** The default answer, used when the user just presses Enter. Undefined when there is no safe default. */
   readonly proposal: string | undefined;
   /** Describes the valid answers. */
   readonly wanted: string;
@@ -69,7 +69,10 @@ export function dataDirQuestion(proposal: string): Question<string> {
   };
 }
 
-/** `earlierServers` counts the servers on the same host that come earlier in the list. Each needs a port of its own. */
+/**
+ * Returns the question for the HTTP address. To avoid port conflicts, the proposed port is raised by `earlierServers`: the
+ * number of servers on the same host that are listed before this one.
+ */
 export function httpQuestion(servers: readonly Address[], earlierServers: number): Question<Address | "off"> {
   return {
     flag: "http",

@@ -19,7 +19,7 @@ import {
   serversQuestion,
 } from "./init-questions.ts";
 
-/** Stands for Ctrl-C at a question. No typed line has this text. */
+/** The sentinel that `context.ask` returns after Ctrl-C or Ctrl-D. A typed answer can never equal it. */
 const cancelled = "\n";
 
 export const initCommand: Command = {
@@ -57,7 +57,7 @@ export const initCommand: Command = {
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);
     const text = configurationOf(answers);
-    // The file may be meant for another machine, so the check does not use the host name of this one.
+    // Validate the file with `me` set to 0. It may be meant for another machine, so `me: hostname` could fail here.
     const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);

@@ -121,12 +121,12 @@ async function runProgram(
   const name = JSON.stringify(program[0]);
   let group: ProcessGroup;
   try {
-    // At the prompt, stdin has the next commands.
+    // At the interactive prompt, the child gets no stdin, because it could consume the user's next commands.
     group = new ProcessGroup(program, variables, context.prompt === undefined ? "inherit" : "ignore");
   } catch (error) {
     return cannotStart(context.stderr, program[0]!, error);
   }
-  // The prompt reads Ctrl-C as a key, so the process gets no signal that the group could pass on.
+  // At the interactive prompt, Ctrl-C arrives as a keystroke, not as SIGINT, so forward it to the child explicitly.
   const forget = context.prompt?.isForPeople ? context.onInterrupt(() => group.interrupt()) : undefined;
   try {
     const { signal } = lock;

@@ -3,9 +3,9 @@ import type { Command, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 
 /**
- * Each script passes the typed words to `kvraft completion SHELL -- WORDS`, so it stays right after an upgrade.
- * The answer has a line for each candidate: the word, a tab, and a description.
- * Without a candidate, the shell completes file names.
+ * The Tab completion script for each shell. A script gets its candidates from `kvraft completion SHELL -- WORDS`, so it
+ * needs no update when kvraft is upgraded. That command prints one line per candidate: the word, a tab, and a description.
+ * If it prints nothing, the shell completes file names.
  */
 const scripts = new Map([
   [
@@ -78,7 +78,7 @@ export const completionCommand: Command = {
 
 type Candidate = readonly [word: string, description: string];
 
-/** Returns the words that may follow `before`. */
+/** Returns the completion candidates for the partial word `typed`. `before` holds the preceding words of the line. */
 function candidates(before: readonly string[], typed: string, commands: readonly Command[]): Candidate[] {
   const allFlags = [...globalFlags, ...commands.flatMap(({ flags }) => flags)];
   if (before.some((word) => word === "--" || flagOf(word, allFlags)?.takesProgram)) return [];

@@ -24,7 +24,7 @@ export const manCommand: Command = {
 function manualPage(groups: readonly CommandGroup[]): string {
   return [
     `.TH KVRAFT 1 "" "kvraft ${programVersion()}"`,
-    // A hyphen at the end of a line would look like a part of a flag or a path.
+    // Turn off hyphenation and justification. An inserted hyphen would look like part of a flag or a path.
     ...[".nh", ".ad l"],
     ...[".SH NAME", "kvraft \\- a replicated key-value database"],
     ...[".SH SYNOPSIS", ".B kvraft", "<command> [arguments] [flags]"],
@@ -50,8 +50,8 @@ function flagList(flags: readonly Flag[]): string[] {
 }
 
 /**
- * Converts a help text, so that man can break its lines at any width. A line with an indent of two is an item of a list.
- * Two spaces separate its term from its description, and a deeper indent continues the description.
+ * Converts help text to roff, the markup of man pages. A line indented by two spaces is a list item: a term, two spaces,
+ * and a description. Lines that are indented further continue the description.
  */
 function paragraphs(lines: readonly string[]): string[] {
   let state: "between" | "text" | "item" = "between";

@@ -37,7 +37,7 @@ export const memberListCommand: Command = {
     }),
 };
 
-// The meanings do not name a role, so that `kvraft member list | grep voter` finds only members.
+// The `meaning` texts are printed below the table. They avoid role names, so that `grep voter` matches only table rows.
 const columns: readonly Column<MemberStatus>[] = [
   { title: "ID", cell: ({ nodeId }) => nodeId },
   { title: "ADDRESS", isLong: true, cell: ({ address }) => address },

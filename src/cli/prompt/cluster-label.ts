@@ -3,13 +3,13 @@ import { messageOf } from "../../lib/error.ts";
 import { failedOutcomeOf } from "../exit-status.ts";
 import { leaderOf, problemsOf } from "../status.ts";
 
-/** The text before `>>`, and the warning that is printed when this text appears. */
+/** The cluster state that the prompt shows before `>>`, such as "(not connected)", and a warning to print with it. */
 export interface ClusterLabel {
   readonly text: string;
   readonly warning?: string;
 }
 
-/** Names the first endpoint that answers, and the leader. A leader on the same host is named by its port. */
+/** Builds the prompt's label from the first reachable server and the leader, such as "db1:5001 (leader :5002)". */
 export function labelOf(nodes: readonly NodeStatus[]): ClusterLabel {
   const endpoint = nodes.find(({ reachable }) => reachable);
   if (endpoint === undefined)
@@ -27,7 +27,7 @@ export function labelOf(nodes: readonly NodeStatus[]): ClusterLabel {
 
 export const refusedText = "(not logged in)";
 
-/** Returns the label after the servers have refused to tell their state. Other errors are left to the next command. */
+/** Returns the prompt's label "(not logged in)" if the status request was refused, and undefined for any other error. */
 export function labelOfError(error: unknown): ClusterLabel | undefined {
   return failedOutcomeOf(error) === "refused" ? { text: refusedText, warning: messageOf(error) } : undefined;
 }

@@ -24,7 +24,7 @@ export class HistorySearch {
     return `(${this.#isFound ? "search" : "not found"} '${this.#text}') ${this.line}`;
   }
 
-  /** Takes a key. Returns false for a key that ends the search, such as Enter or an arrow. */
+  /** Handles a keystroke. Returns false if it ends the search, as Enter and the arrow keys do. */
   press(text: string | undefined, { name, ctrl }: Key): boolean {
     if (ctrl && name === "r") this.#at = Math.max(this.#at, this.#find(this.#at + 1));
     else if (name === "backspace") this.#change([...this.#text].slice(0, -1).join(""), 0);

@@ -14,7 +14,7 @@ export class OpenQuote {
     this.#parts = [firstLine];
   }
 
-  /** The error for an input that ends here. */
+  /** The error to report if the input ends while the quote is still open. */
   get error(): KvraftError {
     return new KvraftError("USAGE", `Cannot read the line: the quote ${this.#mark} is not closed`);
   }
@@ -32,7 +32,7 @@ export class OpenQuote {
     }
     const whole = concatBytes(this.#parts);
     const split = splitWords(whole);
-    // A space at the start keeps the command out of the history.
+    // Preserve a leading space: users type it to keep a command out of the history.
     return split.ok ? toUtf8((whole[0] === 0x20 ? " " : "") + split.words.map(quoteWord).join(" ")) : whole;
   }
 }

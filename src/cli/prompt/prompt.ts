@@ -9,9 +9,9 @@ import { History, historyLinesMax, historyPath } from "./history-file.ts";
 import { HistorySearch } from "./history-search.ts";
 import type { ReplSession } from "./repl-session.ts";
 
-/** The prompt inside of a quote, and between `txn` and `end`. */
+/** The prompt text for continuation lines: inside an open quote, or between `txn` and `end`. */
 const continuationText = ".. ";
-/** How often the prompt asks the servers who leads. It also asks after each command. */
+/** The interval, in ms, at which the prompt refreshes the leader that it displays. It also refreshes after each command. */
 const lookEveryMs = 2000;
 
 type Readline = Interface & { readonly history: string[] };
@@ -37,10 +37,10 @@ class Prompt {
   readonly #history: History;
   #readline: Readline;
   #search: HistorySearch | undefined;
-  /** Names the endpoint and the leader. Empty until the servers have been asked. */
+  /** The text before `>>`, which shows a reachable server and the leader. Empty until the first status request ends. */
   #label = "";
   #isLooking = false;
-  /** Does not repeat a refused request: each wrong password would delay the next login, and fill the audit log. */
+  /** Refreshes `#label`, unless the login was refused: retrying a wrong password delays logins and fills the audit log. */
   readonly #lookTimer = setInterval(
     () => this.#label === refusedText || void this.#lookAtCluster(),
     lookEveryMs,
@@ -131,7 +131,7 @@ class Prompt {
     return readline;
   }
 
-  /** Lets `#takeKey` see each key before readline does. Readline has no option for this, so its listener is wrapped. */
+  /** Passes each keystroke to `#takeKey` first. Readline has no hook for this, so this method wraps readline's listener. */
   #filterKeys(readline: Readline): void {
     type Listener = (text: string | undefined, key: Key) => void;
     const edit = process.stdin.listeners("keypress").at(-1) as Listener;
@@ -140,7 +140,7 @@ class Prompt {
     readline.once("close", () => process.stdin.off("keypress", filter));
   }
 
-  /** Handles the keys of a search in the history. Returns false for a key that readline should handle. */
+  /** Handles a keystroke of the history search (Ctrl-R). Returns false if readline should handle the keystroke. */
   #takeKey(text: string | undefined, key: Key): boolean {
     const search = this.#search;
     if (search === undefined) {

@@ -60,9 +60,9 @@ const promptFlags: readonly Flag[] = [
  * a`. Confirmations such as "OK" are printed only at a terminal, not for a piped script.
  */
 export class ReplSession {
-  /** The commands that a line can run. */
+  /** The commands that are available at the prompt. */
   readonly commands: readonly Command[];
-  /** `commands`, and those that run only in a shell. */
+  /** All commands that the parser recognizes, including those that cannot run at the prompt (`isShellOnly`). */
   readonly #known: readonly Command[];
   readonly #groups: readonly CommandGroup[];
   readonly #context: Context;
@@ -110,8 +110,8 @@ export class ReplSession {
   }
 
   /**
-   * Ends the running command. A command without a handler of its own loses its client: its requests fail at once, and it
-   * cannot send further ones.
+   * Interrupts the running command by calling its Ctrl-C handler. If it has none, closes the client so that the command's
+   * requests fail at once. Later commands get a new client.
    */
   stopCommand(): void {
     this.#isStopped = true;
@@ -141,7 +141,7 @@ export class ReplSession {
     return words.length === 0 ? exitStatus.done : withoutProgramName(() => this.#runWords(words, terminal));
   }
 
-  /** Reports the error of the last line, in the format of that line. */
+  /** Prints the error of the most recent command, in the output format (plain or JSON) that the command used. */
   tell(error: unknown): void {
     const context = { stderr: stderrFor(this.#format, this.#context.stderr) };
     if (codeOf(error) !== "Closed") return tellError(context, error);

@@ -1,10 +1,10 @@
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Output } from "../context.ts";
 
-/** The prompt shows about this many bytes of a line: half of a screen of 80 columns and 25 rows. */
+/** The interactive prompt truncates output lines after about this many bytes, which fill half of an 80x25 screen. */
 const lineBytesMax = 1000;
 
-/** Returns an output that leaves out the end of each long line, and says so. A line may arrive in several pieces. */
+/** Wraps `output` so that long lines are truncated and marked as such. A line may span several writes. */
 export function withShortLines(output: Output): Output {
   let [shown, hidden] = [0, 0];
   const shorten = (data: Bytes): Bytes => {

@@ -1,4 +1,4 @@
-/** Permissions as `role grant` reads them. `role show` prints the same words, so that a line can be copied. */
+/** Parses and formats permissions. `role show` prints them in the syntax of `role grant`, so that users can copy them. */
 
 import type { Role, RolePermission } from "../../client/kv-client.ts";
 import { roleJson } from "../../client/record-json.ts";
@@ -16,7 +16,7 @@ export const permissionFlags: readonly Flag[] = [
   { name: "start", value: "KEY", summary: "this key and all keys after it", takesBytes: true },
 ];
 
-/** Reads the permission after the name of the role. Throws a UsageError. */
+/** Parses the arguments after the role name, such as `read --prefix P`. Throws a UsageError if they are invalid. */
 export function permissionArgument(call: Call, command: Syntax): RolePermission {
   const [, word = "", ...rest] = call.positionals;
   const access = accesses.find((each) => each === word);

@@ -1,6 +1,6 @@
 /**
- * Writes a backup for a download. SQLite blocks while it writes and syncs the file, and a blocked leader would lose its
- * leadership. So a thread of its own does the work, and asks the event loop for one chunk of the state at a time.
+ * Writes the backup file for an HTTP download on a worker thread. SQLite's writes and syncs block, so on the main thread
+ * they could cost a leader its leadership. The worker requests the snapshot from the main thread one chunk at a time.
  */
 import { on, once } from "node:events";
 import { mkdtemp, open, rm } from "node:fs/promises";
@@ -15,11 +15,11 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import { programVersion } from "../version.ts";
 
 type Start = Pick<SnapshotSource, "clusterId" | "index" | "term" | "bytes"> & { readonly path: string };
-/** A message without a chunk ends the state. If it has no `rowCount` either, the thread gives up. */
+/** A message to the worker thread: the next snapshot `chunk`, or `rowCount` after the last one. With neither, it aborts. */
 type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 type FromThread = "next" | "done" | { readonly problem: string };
 
-/** Returns the backup as an open file without a name. Rejects with a KvraftError or a KVError. */
+/** Writes a backup to a temporary file, and returns it open but already unlinked. Rejects with a KvraftError or KVError. */
 export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
   let folder: string | undefined;
   try {
@@ -60,7 +60,7 @@ async function feedThread(path: string, source: SnapshotSource, signal: AbortSig
   }
 }
 
-/** The program of the thread. */
+/** The worker thread's entry point: requests snapshot chunks from the main thread, and writes them to the backup file. */
 export async function serveBackupThread(): Promise<void> {
   const { saveSnapshot } = await import("../../backup/save.ts");
   const { path, ...head } = workerData as Start;

@@ -4,11 +4,14 @@ import type { Output } from "../context.ts";
 
 const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
 
-/** In each window of this many ms, the log writes at most `linesPerKindMax` lines of one kind. */
+/** The rate limit's time window, in ms. In each window, similar log lines are suppressed after `linesPerKindMax`. */
 const windowMs = 10_000;
-/** Enough for one line about each member of the largest cluster. */
+/** How many similar lines are logged per `windowMs`. Enough for one line about each member of the largest cluster. */
 const linesPerKindMax = 20;
-/** Further kinds of a window share one limit for each level. Text from outside could otherwise make kinds without end. */
+/**
+ * How many kinds of log line get their own rate limit in one time window. Any further kinds share one limit per log level.
+ * This bounds memory use when lines contain arbitrary text from clients.
+ */
 const kindsMax = 200;
 
 interface Kind {
@@ -23,11 +26,11 @@ interface Kind {
  *     2026-01-02T03:04:05.678Z warn  slow get from 10.0.0.7:4711 ... (and 812 more)
  *     {"time":"2026-01-02T03:04:05.678Z","level":"warn","message":"slow get from 10.0.0.7:4711 ...","more":812}
  *
- * Lines that differ only in numbers, ids and quoted text are of one kind. Of the lines beyond a kind's limit, the log writes
- * the last one at the end of the window, with the number of the others.
+ * Lines are rate-limited by kind: two lines are of the same kind if they differ only in numbers, ids and quoted text.
+ * After each `windowMs`, the last suppressed line of each kind is written, with a count of the other suppressed lines.
  */
 export class ServerLog {
-  /** Less urgent lines are dropped. Both settings may change at any time. */
+  /** Lines less severe than this level are dropped. `logLevel` and `logFormat` may be changed at any time. */
   logLevel: LogLevel = defaultLogLevel;
   logFormat: LogFormat = "text";
   readonly #output: Pick<Output, "write">;
@@ -54,13 +57,13 @@ export class ServerLog {
     if (++kind.count <= linesPerKindMax) this.#write(level, line, 0);
   };
 
-  /** Writes what the limits have held back. Later lines are written at once, so that no timer keeps the process alive. */
+  /** Writes the summaries of suppressed lines, and turns rate limiting off, so that its timer cannot delay the exit. */
   close(): void {
     this.#isClosed = true;
     this.#endWindow();
   }
 
-  /** Closes the log with an error as its last line, where people look for it. Does not write the line twice in a row. */
+  /** Calls `close`, then logs `error` so that it is the last line. Skips it if it already is the last line. */
   closeWith(error: string): void {
     this.close();
     if (this.#lastMessage !== error) this.log("error", error);
@@ -81,7 +84,7 @@ export class ServerLog {
       this.#output.write(`${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);
       return;
     }
-    // Text from outside must not forge an entry with a line feed, or steer the terminal.
+    // Replace line feeds and control characters, so that untrusted text cannot forge a log entry or control the terminal.
     const text = message.replaceAll("\n", " | ").replaceAll(/\p{Cc}/gu, "?");
     this.#output.write(`${time} ${level.padEnd(5)} ${text}${more > 0 ? ` (and ${more} more)` : ""}\n`);
   }

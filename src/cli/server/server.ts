@@ -104,7 +104,7 @@ function checkJoin(join: Address | undefined, { servers, me }: ServerConfig): vo
     throw usageError(`--join is ${formatAddress(join)}, which is this server's own address`, serverCommand);
 }
 
-/** Reads the certificates and keys as a start does. Throws a KvraftError (CONFIG) if one cannot be used. */
+/** Checks that the server could load its certificates and keys. Throws a KvraftError (CONFIG) if one cannot be used. */
 async function checkCredentials(context: Context, config: ServerConfig): Promise<void> {
   if ((config.tls ?? config.peerTls ?? config.clusterKey) === undefined) return;
   const { realEnv } = await import("../../env/real-env.ts");
@@ -123,7 +123,7 @@ interface RunOptions {
 /** Reads the configuration and runs the server. An error that prevents the start becomes a line of the log, too. */
 async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
   const serverLog = new ServerLog(context.stderr, new BunClock());
-  // An error in the file must already appear in the format that a flag or a variable asks for.
+  // Take the log format from flags and variables first, so that it also applies to errors in the configuration file.
   const given = new GivenSettings({ ...context.environment }, source.flags);
   if (given.find("logFormat")?.text === "json") serverLog.logFormat = "json";
   try {

@@ -22,7 +22,7 @@ export async function sendThroughFile<T>(
     result = await untilInterrupted(context, () => write(path));
     chunks = givenFileChunks(path, openGivenFile(path)!);
   } finally {
-    // The open file stays readable. So nothing is left when kvraft is killed while it waits for a slow reader.
+    // Delete the file before copying it, so that nothing is left if kvraft is killed. Its open descriptor stays readable.
     rmSync(folder, { recursive: true, force: true });
   }
   for (const chunk of chunks) if (!(await context.stdout.send(chunk))) return undefined;

@@ -3,7 +3,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import type { Figures, HttpHost } from "../http-host.ts";
 
-/** Adds up the figures of all members that answer. A follower's own figures say little: clients prefer the leader. */
+/** Sums the request statistics of all reachable members. A follower alone sees few requests: clients prefer the leader. */
 export async function figuresOfCluster({
   gateway,
   monitor,
@@ -22,7 +22,7 @@ export async function figuresOfCluster({
   };
 }
 
-/** Returns the unchecked figures in the status of a peer. A peer before version 0.5.0 has none. */
+/** Extracts the request statistics from a peer's status reply, without validating them. Peers before 0.5.0 send none. */
 function figuresIn(result: CallResult): Partial<Figures> | undefined {
   const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
   try {

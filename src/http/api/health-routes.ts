@@ -50,7 +50,7 @@ export const healthRoutes: readonly Route[] = [
   },
 ];
 
-/** The lines have the form that Kubernetes uses for its own checks. */
+/** Answers a liveness or readiness probe. The body lists checks in the format of Kubernetes, such as `[+]name ok`. */
 function probe(kind: "live" | "ready", { host, given }: ApiCall): HttpResponse {
   const all = host.monitor.checks(kind);
   const checks = all.filter(({ name }) => given.check === undefined || name === given.check);

@@ -56,7 +56,7 @@ export function keyAfter(key: Bytes): Bytes {
 
 async function get({ client, given, headers }: ApiCall): Promise<HttpResponse> {
   const [match, noneMatch] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
-  // Unlike `getRecord`, a scan tells the revision of the database.
+  // Read the key with a scan, because `getRecord` does not return the database revision, which the response needs.
   const scan = client.scan({ ...given, start: given.key!, end: keyAfter(given.key!), limit: 1 });
   const [record] = await Array.fromAsync(scan);
   const revision = scan.revision!;
@@ -89,7 +89,8 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // The result of this question is one bit. The previous record could be too large for the servers to keep for a retry.
+  // A nested transaction tests whether the key is new (status 201). Fetching the previous record would also show this, but
+  // servers store each result for retries, and that record could be too large to store.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client
@@ -100,7 +101,7 @@ async function put(call: ApiCall): Promise<HttpResponse> {
     if (!done.isTrue) throw conditionFalse(done.revision);
     return written(done.revision, done.results[0].isTrue ? 201 : 200);
   } catch (error) {
-    // A user who may only write must not learn whether the key was new.
+    // The `isNew` test needs read permission. For a user who may only write, fall back to a plain put.
     if (
       !(error instanceof KVError && error.code === "ErrPermission") ||
       error.outcome !== "refused" ||
@@ -138,16 +139,16 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
   return largeJsonResponse(call, json, { "Kvraft-Revision": `${revision}` });
 }
 
-/** The revisions of a conditional header. `*` stands for any revision of a key that exists. */
+/** The revisions (ETags) in an If-Match or If-None-Match header. `*` matches any revision of an existing key. */
 type Tags = "*" | readonly number[];
 
-/** The maximum number of revisions in one header. Each becomes a comparison of a transaction. */
+/** The maximum number of ETags in If-Match or If-None-Match. In a write, each becomes a condition of a transaction. */
 const tagsMax = 16;
 
 function tagsOf(headers: ApiCall["headers"], name: "If-Match" | "If-None-Match"): Tags | undefined {
   const text = headers.get(name.toLowerCase());
   if (text === undefined || text === "*") return text;
-  // A proxy that compresses adds W/, and a shell removes quotes. The revision is exact in both cases.
+  // Besides "7", accept W/"7" and a bare 7: compressing proxies add the W/, and shells strip the quotes.
   const tags = text
     .split(",", tagsMax + 1)
     .map((tag) => Number(/^(?:W\/)?("?)(\d{1,15})\1$/.exec(tag.trim())?.[2]));

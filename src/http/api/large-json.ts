@@ -1,13 +1,13 @@
 /**
- * Encodes large JSON in pieces. A value of 8 MiB of zeros is valid text, and becomes 48 MiB of JSON. In one step that took
- * 137 ms, which is near the time after which followers start an election.
+ * Encodes large JSON responses in pieces, so that the event loop is not blocked. For example, 8 MiB of zero bytes become 48
+ * MiB of JSON escapes. Encoding them at once took 137 ms, which is close to an election timeout.
  */
 import { toUtf8 } from "../../lib/bytes.ts";
 import { jsonPieceLength } from "../http-limits.ts";
 import { type BodyStream, type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
 import type { ApiCall } from "./route.ts";
 
-/** Returns a response with the result of `make`, which may have any size. */
+/** Returns the result of `make` as a JSON response. A large result is encoded and streamed in pieces. */
 export function largeJsonResponse(
   call: ApiCall,
   make: () => object,
@@ -24,10 +24,10 @@ export function isOnePiece(json: unknown): boolean {
   return lengthOf(json) <= jsonPieceLength;
 }
 
-/** Writes `json` and a line end. */
+/** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
 export function jsonLineStream({ turns, exchange }: ApiCall, json: object): BodyStream {
   return async (write) => {
-    // The bytes from which the JSON was made may still be in memory, too.
+    // Count twice the JSON's size against the memory limit, because the raw keys and values may still be in memory.
     exchange.hold(2 * lengthOf(json));
     const pieces = piecesOf(json);
     for (let isDone = false; !isDone; ) {

@@ -82,12 +82,12 @@ function noLease(): never {
   throw new HttpError(404, "ErrNoLease", "The lease has expired, was revoked, or never existed", "done");
 }
 
-/** The search for locks looks at this many leases. Each costs two reads. */
+/** `listLocks` examines at most this many leases, because each can cost two reads. */
 const searchedLeasesMax = 1_000;
-/** The key of a lock ends with a slash and 16 hexadecimal digits (client/lock/lock-queue.ts). */
+/** The length of the suffix after the name in a lock's key: a slash and 16 hex digits (client/lock/lock-queue.ts). */
 const suffixBytes = 17;
 
-/** The servers know nothing of locks. This function recognizes them by the names of the keys that have a lease. */
+/** Lists the locks with their holders and waiters. Locks are ordinary leased keys, recognized here by their suffix. */
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
   const seen = new Set<string>();
@@ -114,7 +114,7 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
   }));
 }
 
-/** Returns the keys of a lock, the holder first. Returns undefined if its prefix has too much data to be a lock. */
+/** Returns the records of a lock's holder and waiters, in order. Undefined if its key prefix holds over `listBytesMax`. */
 async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[] | undefined> {
   const lock = new LockQueue(client, name);
   const queue: ScannedRecord[] = [];

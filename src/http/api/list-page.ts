@@ -6,7 +6,7 @@ import type { ApiCall } from "./route.ts";
 /** About how many bytes of memory a row takes besides its key and its value. */
 const rowBytes = 100;
 
-/** The rows of one response. Their number and their size are limited, and they count as memory of the connection. */
+/** Collects one page of a list response, up to a row limit and a size limit. Rows count against the HTTP memory limit. */
 export class ListPage<Row> {
   readonly rows: Row[] = [];
   readonly rowsMax: number;
@@ -30,7 +30,7 @@ export class ListPage<Row> {
     return true;
   }
 
-  /** Encodes the result of `fields`, and the field `more`, when the turn has time for it. */
+  /** Returns the page's JSON response: the object that `fields` returns, plus the field `more`. */
   response(fields: () => object, headers: HeaderFields = {}): Promise<HttpResponse> {
     return largeJsonResponse(this.#call, () => ({ ...fields(), more: this.more }), headers);
   }

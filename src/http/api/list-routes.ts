@@ -31,7 +31,10 @@ export const listRoutes: readonly Route[] = [
   },
 ];
 
-/** With a separator, one scan reads this many keys. The next scan begins after the last folder, however large that is. */
+/**
+ * The number of keys per scan when a listing groups keys into folders by `separator`. It is small because one key is enough
+ * to discover a folder: the next scan skips the rest of that folder.
+ */
 const keysPerFolderScan = 32;
 
 async function list(call: ApiCall): Promise<HttpResponse> {
@@ -53,7 +56,7 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   );
 }
 
-/** Fills the page with records and folders of one revision. `next` is the first key that did not fit. */
+/** Fills `page` with the requested key range, read at a single revision. `next` is the first key that did not fit. */
 async function readRange(
   { client, given }: ApiCall,
   page: ListPage<ScannedRecord | Bytes>,

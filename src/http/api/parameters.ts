@@ -1,4 +1,4 @@
-/** The parameters of paths and queries. One table gives their checks and their description in the OpenAPI document. */
+/** The API's path and query parameters. One table drives both their validation and their OpenAPI description. */
 import { isLeaseId } from "../../client/given-lifetime.ts";
 import { suggest } from "../../config/suggest.ts";
 import { parseDuration } from "../../config/units.ts";

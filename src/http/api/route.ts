@@ -17,27 +17,27 @@ export interface ApiCall {
   readonly exchange: Exchange;
   readonly admission: RequestAdmission;
   readonly turns: TurnBudget;
-  /** A client of this server with the credentials of the request. Reading this property opens the client. */
+  /** A KVClient connected to this server, logged in as the request's user. It is opened on first access. */
   readonly client: KVClient;
 }
 
 /** One operation of the API. The router and the OpenAPI document both come from the list of routes. */
 export interface Route {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
-  /** A parameter stands in braces. Only `{key}` may be empty or contain slashes. */
+  /** The URL path, with parameters in braces: `/v1/kv/{key}`. Only `{key}` may be empty or contain slashes. */
   readonly path: string;
-  /** The name of the operation in generated clients. */
+  /** The OpenAPI `operationId`, which client generators use as the method name. */
   readonly name: string;
   readonly summary: string;
   readonly query?: readonly ParameterName[];
   readonly headers?: readonly ("If-Match" | "If-None-Match" | "Last-Event-ID")[];
   readonly body?: SchemaName | "application/octet-stream";
-  /** For each status that is no error: the JSON schema or the media type of the body. Empty without a body. */
+  /** Maps each non-error HTTP status to the schema name or media type of its body, or to "" if it has no body. */
   readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;
   /** Whether the route needs no login, and changes nothing. */
   readonly isPublic?: true;
-  /** The limit that the request counts towards. Default: the limit of ordinary requests. */
+  /** Which concurrency limit in `connectionShares` applies to this route. Default: "requests". */
   readonly counts?: Counted;
-  /** Rejects with an HttpError or a KVError. */
+  /** Handles a request to this route. Fails with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
 }

@@ -20,17 +20,17 @@ function oneOf(...words: string[]): object {
   return { type: "string", enum: words };
 }
 
-/** An object in a response. A later version may add fields. */
+/** Returns the schema of a response object. It allows unknown fields, because later versions may add some. */
 function open(required: Properties, optional: Properties = {}): object {
   return { type: "object", required: Object.keys(required), properties: { ...required, ...optional } };
 }
 
-/** An object in a request. Other fields are refused. */
+/** Returns the schema of a request object. It forbids unknown fields. */
 function closed(required: Properties, optional: Properties = {}): object {
   return { ...open(required, optional), additionalProperties: false };
 }
 
-/** The fields for bytes: `key` has UTF-8 text, and `keyBase64` has any other bytes. */
+/** Returns the two alternative fields for a byte string, such as `key` for UTF-8 text and `keyBase64` for other bytes. */
 function bytes(name: string): Properties {
   return { [name]: text, [`${name}Base64`]: { type: "string", format: "byte" } };
 }

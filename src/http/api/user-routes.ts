@@ -116,7 +116,7 @@ export const userRoutes: readonly Route[] = [
   ]),
 ];
 
-/** Makes the route of a change. The client library checks names, passwords and ranges, and throws TypeError. */
+/** Makes a route that changes users or roles. The client library's TypeError for invalid input becomes status 400. */
 function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall) => Promise<void>): Route {
   const answer = async (call: ApiCall) => {
     await run(call).catch((error: unknown) => {
@@ -152,7 +152,7 @@ function bytesOfFields(texts: Record<string, string>): Record<string, Bytes> {
     const name = field.replace(/Base64$/, "");
     if (name in fields) throw badRequest(`found "${name}" and "${name}Base64"; give only one of them`);
     fields[name] = name === field ? toUtf8(text) : Buffer.from(text, "base64");
-    // Buffer skips wrong digits. A prefix that became shorter in this way would grant more keys.
+    // `Buffer.from` silently skips invalid base64. Refuse such input: a shortened prefix would grant access to more keys.
     if (name !== field && fields[name].toBase64() !== text)
       throw badRequest(`"${field}" must be base64, padded with =`);
   }

@@ -1,5 +1,5 @@
 /**
- * A watch as server-sent events. The id of an event says what the client has received with it:
+ * Streams a watch as server-sent events. An event's id says which changes have been sent, so that a client can resume:
  *
  *     id := revision               all changes up to and including this revision
  *         | revision "." count     all earlier revisions, and the first `count` changes of this one
@@ -30,13 +30,13 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Streams with the same keys get the same updates from their client, so an update with one change is encoded once. */
+/** Caches the encoding of updates that have a single change. Streams that watch the same keys can share an update. */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
   readonly #call: ApiCall;
   readonly #watch: Watch;
-  /** How many changes of the first revision the client has received on an earlier stream. */
+  /** For a resumed stream: how many changes of its first revision to skip, because the client already has them. */
   readonly #received: number;
   #keepAlive: Timer | undefined;
   #patience: Timer | undefined;
@@ -70,7 +70,7 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // An id must not go back, even if this server is behind the one that the client has used before.
+    // Never send an event id below `firstId`, even if this server lags behind the one that the client used before.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,
@@ -101,7 +101,10 @@ class EventStream {
     });
   }
 
-  /** Ends the stream when this server is cut off for long. The client would take the silence for a lack of changes. */
+  /**
+   * Called with a `reason` when the watch stalls, and with undefined when it recovers. Ends the stream with an error if the
+   * stall lasts `callMsMax`, so that the client does not mistake the silence for "no changes".
+   */
   #delayed(reason: string | undefined): void {
     if (reason === undefined) {
       this.#patience?.cancel();

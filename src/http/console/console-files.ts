@@ -1,8 +1,8 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
 
 /**
- * The page may load and call only this server. It may run no inline script, may turn no text into markup, and no other
- * page may frame it.
+ * The web console's Content-Security-Policy. The page may contact only this server. Inline scripts, assigning strings as
+ * HTML, and embedding the page in a frame are forbidden.
  */
 const policy = [
   "default-src 'none'",

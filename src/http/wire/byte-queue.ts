@@ -23,7 +23,7 @@ export class ByteQueue {
     return this.#buffer.subarray(this.#start, this.#end);
   }
 
-  /** Appends bytes. An empty queue keeps them without a copy, so the caller must not change them. */
+  /** Appends `bytes`. The caller must not modify them afterwards, because the queue may keep them without copying. */
   push(bytes: Bytes): void {
     if (this.length === 0) this.#buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     else {

@@ -9,7 +9,7 @@ import { type HttpResponse, responseHead } from "./response.ts";
 import type { SocketStream } from "./socket-stream.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
-/** The maximum length of the line before a chunk, in bytes. Clients send only a few digits. */
+/** The maximum length of a chunk-size line in a chunked request body, in bytes. Clients send only a few digits. */
 const chunkLineBytesMax = 256;
 const lineEnd = toUtf8("\r\n");
 
@@ -21,7 +21,7 @@ export class Exchange {
   readonly #cleanups = new DisposableStack();
   #head: RequestHead | undefined;
   #deadlineMs: number;
-  /** Whether the whole request was read. If not, nobody knows where the next request begins. */
+  /** Whether the whole request was read. If not, the connection cannot be reused: the next request's start is unknown. */
   #isRead = false;
 
   constructor(stream: SocketStream, clock: Clock, turns: TurnBudget) {
@@ -35,7 +35,7 @@ export class Exchange {
     return this.#stream.socket;
   }
 
-  /** Aborted when the client has left. A client that has only ended its own side counts as gone, too. */
+  /** Aborted when the connection closes, or when the client half-closes it. */
   get signal(): AbortSignal {
     return this.#stream.signal;
   }
@@ -50,7 +50,7 @@ export class Exchange {
     this.#cleanups.defer(cleanup);
   }
 
-  /** Sets how many bytes this request holds in memory. They count towards the limit of all connections. */
+  /** Reports how many bytes this request holds in memory. They count against a memory limit that all connections share. */
   hold(bytes: number): void {
     this.#stream.hold(bytes);
   }
@@ -61,7 +61,7 @@ export class Exchange {
 
   async readHead(): Promise<RequestHead> {
     if (this.#stream.input.length === 0) await this.#stream.more(this.#deadlineMs);
-    // A client of TLS or of the native protocol would never send the end of a head.
+    // Fail early if the first bytes are not HTTP (but TLS, for example), instead of waiting for headers that never come.
     if (!/^(\r\n?)?[A-Z]*( |$)/.test(this.#stream.input.view.toString("latin1", 0, 16)))
       throw badRequest(
         "this port speaks HTTP; check the port, and whether the URL must begin with http or https",
@@ -119,7 +119,7 @@ export class Exchange {
   }
 
   #writePart(bytes: Bytes, isChunked: boolean): Promise<void> {
-    // An empty chunk would end the body.
+    // Do not send empty data as a chunk: in chunked encoding, a chunk of size 0 ends the body.
     const isFramed = isChunked && bytes.length > 0;
     if (isFramed) this.#stream.write(toUtf8(`${bytes.length.toString(16)}\r\n`));
     this.#stream.write(bytes);

@@ -20,10 +20,10 @@ export interface HttpListenerOptions {
   readonly tls: ReloadableTls | undefined;
   readonly turns: TurnBudget;
   readonly connectionsMax: number;
-  /** The memory for the requests and responses of all connections together. */
+  /** The memory limit, in bytes, for the requests and responses of all connections together. */
   readonly bytesMax: number;
   readonly answer: (head: RequestHead, exchange: Exchange) => Promise<HttpResponse>;
-  /** Called for each response, also for that to a request that cannot be read. */
+  /** Called with the HTTP status of every response, including responses to malformed requests. */
   readonly answered: (status: number) => void;
   readonly log: (level: "error" | "warn", line: string) => void;
 }
@@ -37,7 +37,9 @@ export class HttpListener implements StreamOwner {
   readonly #streams = new Set<SocketStream>();
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
-  /** The number of garbage collections still to run, one with each sweep, after much memory was freed. */
+  /**
+   * How many more runs of `#closeOverdue` should force a garbage collection. Set when connections have freed much memory.
+   */
   #collections = 0;
   #isClosing = false;
   #sweep: Timer | undefined;
@@ -60,7 +62,7 @@ export class HttpListener implements StreamOwner {
     return this.#acceptor.port;
   }
 
-  /** Takes no more requests. The responses under way get a moment to leave. */
+  /** Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. */
   close(): void {
     this.#isClosing = true;
     this.#acceptor.close();
@@ -91,7 +93,9 @@ export class HttpListener implements StreamOwner {
     return stream;
   }
 
-  /** Closes the connection whose client has been silent for the longest time, so that idle strangers lock nobody out. */
+  /**
+   * At the connection limit, closes the connection that has been silent longest, so that idle ones cannot block new ones.
+   */
   #makeRoom(newest: SocketStream): void {
     let quietest = newest;
     for (const stream of this.#streams) if (stream.waitsSinceMs < quietest.waitsSinceMs) quietest = stream;
@@ -101,7 +105,7 @@ export class HttpListener implements StreamOwner {
   async #serve(stream: SocketStream): Promise<void> {
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
-      // After the client's end, `finish` closes in order. `terminate` could destroy the last response.
+      // Wait for the next request. If the client half-closes instead, close gracefully, so that it gets the last response.
       await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
     }
     await stream.finish();
@@ -126,14 +130,14 @@ export class HttpListener implements StreamOwner {
           400,
           "this port uses TLS, and the client does not; begin the URL with https://",
         );
-      // A handshake may have begun before a reload, and ended after it.
+      // Check the client's certificate again: the CAs or revocation lists may have been reloaded during the TLS handshake.
       const problem = this.#problemOfTrust(socket);
       if (problem !== undefined) throw this.#refusal(socket, 403, problem);
       return await this.#options.answer(head, exchange);
     } catch (error) {
       if (error instanceof HttpError) return error.response;
       if (error instanceof ClientGone) throw error;
-      // This room holds no replicated state, so a bug here need not stop the server.
+      // Log the bug and keep the server running. This is safe because the HTTP layer holds no replicated state.
       this.#logBug(error);
       return new HttpError(500, "Bug", "kvraft has a bug; the log of the server has the details", "unknown")
         .response;

@@ -1,24 +1,24 @@
 /**
- * The head of an HTTP/1 request (RFC 9112). Every form that a proxy could read in another way is refused.
+ * The head of an HTTP/1 request (RFC 9112). Ambiguous syntax is refused, to prevent request smuggling.
  *
  *     head   := method " " target " HTTP/1." ("0" | "1") CRLF (header CRLF)* CRLF
  *     header := name ":" blanks value blanks
  *
- * Example: "GET /v1/kv/a HTTP/1.1\r\nHost: db1\r\n\r\n". Each character of the texts here stands for one byte.
+ * Example: "GET /v1/kv/a HTTP/1.1\r\nHost: db1\r\n\r\n". Strings in this file hold one byte per character (Latin-1).
  */
 import { badRequest, HttpError, quoted } from "../http-error.ts";
 import { headersMax } from "../http-limits.ts";
 
 export interface RequestHead {
   readonly method: string;
-  /** The path as it was sent. Escapes, `//` and `..` stay, because they may belong to a key. */
+  /** The raw URL path. It is not decoded or normalized, because `//` and `..` may be part of a database key. */
   readonly path: string;
   /** The text after `?`. */
   readonly query: string;
-  /** By names in lower case. The values of a repeated header are joined with commas. */
+  /** The header values, by lower-case name. The values of a repeated header are joined with commas. */
   readonly headers: ReadonlyMap<string, string>;
   readonly bodyBytes: number | "chunked";
-  /** Whether the client speaks HTTP/1.0, which has no chunks. */
+  /** Whether the client speaks HTTP/1.0, which has no chunked encoding. */
   readonly isOld: boolean;
   /** Whether the connection ends after the response. */
   readonly isLast: boolean;
@@ -28,9 +28,9 @@ const requestLine = /^([A-Z]{1,20}) (\/[!-~\x80-\xff]*) HTTP\/1\.([01])$/;
 const headerLine = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
 const singleHeaders = ["host", "authorization", "content-length", "transfer-encoding"];
 
-/** Parses a head without its last two line ends. Throws an HttpError. */
+/** Parses the request line and headers. `text` excludes the final CRLF CRLF. Throws an HttpError if it is malformed. */
 export function parseRequestHead(text: string): RequestHead {
-  // Some clients send an empty line after a body.
+  // Skip a leading empty line, which some clients send after the body of their previous request.
   const [first = "", ...lines] = text.replace(/^\r\n/, "").split("\r\n", headersMax + 2);
   const [, method, target, minor] = requestLine.exec(first) ?? [];
   if (method === undefined || target === undefined)
@@ -38,7 +38,7 @@ export function parseRequestHead(text: string): RequestHead {
   const headers = parseHeaders(lines);
   const isOld = minor === "0";
   if (!isOld && !headers.has("host")) throw badRequest("the header Host is missing");
-  // Ignoring these headers would store other bytes than the client means.
+  // Refuse compressed or partial bodies, which would otherwise be stored as if they were the plain, complete value.
   if (headers.has("content-encoding") || headers.has("content-range"))
     throw badRequest("Content-Encoding and Content-Range are not supported; send the whole body as it is");
   const mark = target.includes("?") ? target.indexOf("?") : target.length;
@@ -74,7 +74,7 @@ function parseHeaders(lines: readonly string[]): Map<string, string> {
   return headers;
 }
 
-/** Unlike `trim`, keeps the byte A0, which is no blank in HTTP. */
+/** Trims `text`, unless it contains the byte 0xA0: `trim` treats that byte as white space, but HTTP does not. */
 function withoutBlanks(text: string): string {
   return text.includes("\xa0") ? text : text.trim();
 }

@@ -4,14 +4,14 @@ export type HeaderFields = Readonly<Record<string, string>>;
 
 export interface HttpResponse {
   readonly status: number;
-  /** The values must not come from a request or from stored data: nothing escapes them. */
+  /** Header values are sent unescaped, so they must not come from a request or from stored data. */
   readonly headers: HeaderFields;
   readonly body: string | Bytes | BodyStream;
 }
 
 /**
- * Produces a long body. `write` resolves when the client is ready for more, and rejects when the client is gone. If the
- * stream rejects, the connection breaks, so that the client sees that the body is incomplete.
+ * A function that streams a response body by calling `write`. `write` resolves when the client is ready for more, and
+ * rejects after a disconnect. If the function rejects, the connection is aborted to show that the body is incomplete.
  */
 export type BodyStream = (write: (bytes: Bytes) => Promise<void>) => Promise<void>;
 
@@ -43,7 +43,7 @@ export const reasonPhrases: Readonly<Record<number, string>> = {
   507: "Insufficient Storage",
 };
 
-/** With these headers, a browser does not store a response, run it, or give it to another site. */
+/** Default headers that stop a browser from caching a response, executing it, or exposing it to another site. */
 const safeDefaults = Object.entries({
   "Cache-Control": "no-store",
   "X-Content-Type-Options": "nosniff",
@@ -51,7 +51,7 @@ const safeDefaults = Object.entries({
   "Cross-Origin-Resource-Policy": "same-origin",
 });
 
-/** Returns the status line and the headers. `framing` has complete lines that say where the body ends. */
+/** Formats the status line and headers. `framing` holds preformatted header lines, such as Content-Length, with CRLFs. */
 export function responseHead({ status, headers }: HttpResponse, framing: string, nowMs: number): string {
   let head = `HTTP/1.1 ${status} ${reasonPhrases[status]}\r\nDate: ${new Date(nowMs).toUTCString()}\r\n`;
   for (const [name, value] of Object.entries(headers)) head += `${name}: ${value}\r\n`;

@@ -15,14 +15,14 @@ export interface StreamOwner {
   gone(stream: SocketStream, problem: string | undefined): void;
 }
 
-/** A socket for one task that reads and writes with `await`. Each wait has a deadline, and all memory is counted. */
+/** Wraps a socket for reading and writing with `await`, by one caller at a time. Reports its memory use to its owner. */
 export class SocketStream implements SocketHandler, Holder {
   readonly socket: Socket;
   readonly input = new ByteQueue();
   heldBytes = 0;
-  /** While the task waits for the client: when the owner has to terminate the connection. Otherwise infinite. */
+  /** When the pending read or write times out, or Infinity if none is pending. `HttpListener` enforces this deadline. */
   deadlineMs = Number.POSITIVE_INFINITY;
-  /** While the task waits for the client: when the wait began. Otherwise infinite. */
+  /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
   waitsSinceMs = Number.POSITIVE_INFINITY;
   readonly #owner: StreamOwner;
   readonly #output = new ByteQueue();
@@ -31,7 +31,9 @@ export class SocketStream implements SocketHandler, Holder {
   #requestBytes = 0;
   #isClosed = false;
   #isPaused = false;
-  /** Whether `drain` will be called: at the end of the turn, or by the socket. */
+  /**
+   * Whether a call of `drain` is pending: either `write` has scheduled it, or the socket will call it once it is writable.
+   */
   #isDrainDue = false;
   #wake: (() => void) | undefined;
 
@@ -46,7 +48,7 @@ export class SocketStream implements SocketHandler, Holder {
     return this.#inputEnd.signal;
   }
 
-  /** Waits until `input` has grown. Rejects with ClientGone. */
+  /** Waits until more bytes arrive in `input`. Rejects with ClientGone if the client disconnects or the deadline passes. */
   async more(deadlineMs: number): Promise<void> {
     const { length } = this.input;
     if (this.#isPaused) this.socket.resume?.();
@@ -58,13 +60,13 @@ export class SocketStream implements SocketHandler, Holder {
     }
   }
 
-  /** Makes `more` reject with `error`. The task can still write. */
+  /** Makes pending and future reads (`more`) reject with `error`. Writing still works, so an error response can be sent. */
   refuse(error: Error): void {
     this.#refusal = error;
     this.#wake?.();
   }
 
-  /** Queues bytes, which leave at the end of the turn. Throws ClientGone. */
+  /** Buffers `bytes` to be sent at the end of this event loop turn. Throws ClientGone if the connection is closed. */
   write(bytes: Bytes): void {
     if (this.#isClosed) throw new ClientGone();
     this.#output.push(bytes);
@@ -83,14 +85,16 @@ export class SocketStream implements SocketHandler, Holder {
     }
   }
 
-  /** Sets how many bytes the present request holds outside of this stream. Throws ClientGone. */
+  /**
+   * Reports the current request's memory use, excluding this stream's buffers. Throws ClientGone if the stream is closed.
+   */
   hold(bytes: number): void {
     this.#requestBytes = bytes;
     this.#count();
     if (this.#isClosed) throw new ClientGone();
   }
 
-  /** Ends this side, and discards input until the connection is closed. Then rejects with ClientGone. */
+  /** Flushes the output, half-closes the socket, and discards input until it closes. Always rejects with ClientGone. */
   async finish(): Promise<never> {
     await this.sent(0);
     this.socket.shutdown();

@@ -2,8 +2,8 @@ import type { Clock } from "../../env/clock.ts";
 import { shortStepBytesMax, turnMsMax } from "../http-limits.ts";
 
 /**
- * Limits the time that HTTP takes in each turn of the event loop, so that heartbeats and native clients do not wait behind
- * it. A connection has at most one waiting step, so the number of connections limits the queue.
+ * Limits the time spent on HTTP parsing and encoding in each event loop turn, so that Raft heartbeats and other clients are
+ * not delayed. Excess tasks are queued. The queues are bounded, because a connection has at most one waiting task.
  */
 export class TurnBudget {
   readonly #short: StepQueue;
@@ -14,7 +14,9 @@ export class TurnBudget {
     this.#long = new StepQueue(clock);
   }
 
-  /** Runs `step` now or later. Steps with little input have their own time, so that no health check waits behind pages. */
+  /**
+   * Runs `step` when the time budget allows. Small inputs have their own queue, so large ones cannot delay health checks.
+   */
   run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
     return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);
   }
@@ -23,7 +25,7 @@ export class TurnBudget {
 class StepQueue {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
-  /** When the time of this turn is over. Undefined before the first step of the turn. */
+  /** When the time budget of the current event loop turn runs out. Undefined until the turn's first step runs. */
   #untilMs: number | undefined;
 
   constructor(clock: Clock) {
