@@ -39,9 +39,9 @@ export function checkServers(given: GivenServers): Address[] {
     );
   // A URL with "@" may contain a password. Keep it out of the error message, which may be logged.
   if (given.includes("@"))
-    throw new TypeError(`Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}`);
-  if (given.includes("@"))
-    throw new TypeError("Cannot use a URL with a user: give the options user and password");
+    throw new TypeError(
+      `Cannot use a URL with a user or a password: wanted a URL such as ${exampleUrl}; a login has its own options`,
+    );
   return [...new Set(splitServers(given))].map(checkAddress);
 }
 

@@ -1,4 +1,4 @@
-import packageJson from "../../package.json" with { type: "json" };
+import packageJson from "kvraft/package.json" with { type: "json" };
 import type { ListedServer, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
 import { appendTo } from "../env/appended-file.ts";

@@ -111,7 +111,7 @@ test("without --uncommitted, stderr names the entries that are not in the backup
   expect(saved.code).toBe(0);
   if (JSON.parse(saved.stdout).revision < revision)
     expect(saved.stderr).toMatch(
-      /kvraft: (entry \d+ of the log is|entries \d+ to \d+ of the log are) not in the backup/,
+      /"note":"(entry \d+ of the log is|entries \d+ to \d+ of the log are) not in the backup/,
     );
 });
 

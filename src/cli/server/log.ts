@@ -6,7 +6,7 @@ const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, inf
 
 /** The rate limit's time window, in ms. In each window, similar log lines are suppressed after `linesPerKindMax`. */
 const windowMs = 10_000;
-/** How many similar lines are logged per `windowMs`. Enough for one line about each member of the largest cluster. */
+/** How many similar lines are logged per `windowMs`. Enough for one line about each member of a usual cluster. */
 const linesPerKindMax = 20;
 /**
  * How many kinds of log line get their own rate limit in one time window. Any further kinds share one limit per log level.

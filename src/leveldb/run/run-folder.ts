@@ -141,7 +141,7 @@ export class RunFolder {
     const before = filesOf(this.#manifest);
     for (const file of present.values()) if (!this.#open.has(file.number)) this.#openTable(file);
     this.#manifest = manifest;
-    this.fileBytes = present.values().reduce((sum, { bytes }) => sum + bytes, 0);
+    this.fileBytes = filesOf(manifest).reduce((sum, { bytes }) => sum + bytes, 0);
     this.#runs = manifest.runs.map((state) => new Run(state, (number) => this.#tableOf(number)));
     // Release only files that the previous MANIFEST listed. Files opened early by `prepare` must stay open, because a
     // later MANIFEST will list them.
