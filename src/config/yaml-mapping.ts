@@ -247,8 +247,9 @@ export class Mapping {
     const lines = new LineCounter();
     const document = parseDocument(String(scalar), { prettyErrors: false, uniqueKeys: false });
     const root = document.errors.length === 0 ? document.contents : null;
-    const parts = { anchored: anchoredNodes(document), merged: new Map(), root };
-    return { ...parts, lines, problems, given, place: line };
+    // The search for anchors takes a time that grows with the square of the depth, and invalid text needs none.
+    const anchored = root === null ? new Map() : anchoredNodes(document);
+    return { anchored, merged: new Map(), root, lines, problems, given, place: line };
   }
 
   #read(map: YAMLMap): void {

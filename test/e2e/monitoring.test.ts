@@ -13,6 +13,7 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
   const monitored = monitoredCluster(["--log-format", "json", "--log-level", "warn"]);
   await using cluster = monitored.cluster;
   await cluster.awaitLeader();
+  await cluster.awaitEqual();
   const scrape = async (index: number) => (await monitored.ask(index, "/metrics")).body;
   const shows = (name: string, value: string) =>
     until(`${name} ${value}`, async () =>

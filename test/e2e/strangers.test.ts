@@ -52,10 +52,12 @@ async function isCutOff(pattern: RegExp, ...sent: Uint8Array[]): Promise<void> {
 }
 
 describe("what is no frame of ours closes the connection with one line", () => {
+  const prng = new Prng(seed);
+  const garbage = () => Uint8Array.from({ length: 200 }, () => prng.int(0, 255));
+
+  // The log takes 20 lines of one kind in 10 s. This test and the next one together stay below that number.
   test("garbage before and after the hello", async () => {
-    const prng = new Prng(seed);
-    const garbage = () => Uint8Array.from({ length: 200 }, () => prng.int(0, 255));
-    for (let round = 0; round < 20; round++) {
+    for (let round = 0; round < 7; round++) {
       await isCutOff(/Closed the connection from 127\.0\.0\.1:\d+: /, garbage());
       await isCutOff(/Closed the connection from 127\.0\.0\.1:\d+: /, hello(), garbage());
     }
@@ -77,6 +79,15 @@ describe("what is no frame of ours closes the connection with one line", () => {
       oversized(24 * 1024 * 1024 + 1),
     );
     await isCutOff(/a frame claims 4294967295 bytes/, hello(), oversized(0xffff_ffff));
+  });
+
+  test("more garbage than the log takes lines for", async () => {
+    for (let round = 0; round < 26; round++) {
+      const stranger = await Stranger.connect(cluster.ports[leader]!);
+      if (round % 2 === 1) stranger.send(hello());
+      stranger.send(garbage());
+      await stranger.closedByServer();
+    }
   });
 
   test("damaged frames", async () => {

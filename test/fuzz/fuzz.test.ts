@@ -71,9 +71,9 @@ describe("inputs that failed before", () => {
       const input = fromHex(readFileSync(join(casesFolder, file), "utf8").trim());
       if (target?.check === undefined || input === undefined)
         throw new Error(`"${file}" is named <target>-<what>.hex and holds hexadecimal digits`);
-      const startedAt = performance.now();
-      await target.check(input);
-      expect(performance.now() - startedAt).toBeLessThan(1000);
+      // The fuzzer enforces the time limit, and allows for a pause of the machine.
+      const saved = bytesTarget(file, () => input.slice(), target.check);
+      expect((await fuzz(saved, 0, { casesMax: 1 })).cases).toBe(1);
     });
 });
 

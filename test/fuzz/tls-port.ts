@@ -68,13 +68,14 @@ function exchange(port: number, bytes: Bytes, isReset: boolean, as?: "known" | "
       host,
       port,
       (socket) => {
+        let timer: Timer | undefined;
         const send = () => {
+          // A request that waits would keep the connection open for seconds. The handshake may take any time.
+          timer = setTimeout(() => socket.terminate(), 200);
           socket.write(bytes);
           if (isReset) socket.terminate();
           else socket.shutdown();
         };
-        // A request that waits would keep the connection open for seconds.
-        const timer = setTimeout(() => socket.terminate(), 200);
         if (as === undefined) send();
         else
           socket.startTls!(scene.contexts[as], host, (failure) =>

@@ -59,8 +59,10 @@ async function expectAccessible(): Promise<void> {
 
 describe.skipIf(chromiumPath === null)("the web console", () => {
   beforeAll(async () => {
-    const [example, launched] = await Promise.all([startExampleCluster(), launchBrowser()]);
-    [browser, cluster, client, url] = [launched, example.cluster, example.client, example.urls[0]!];
+    const example = await startExampleCluster();
+    [cluster, client, url] = [example.cluster, example.client, example.urls[0]!];
+    // The start of the browser takes all processors, which would delay the first election.
+    browser = await launchBrowser();
     page = await browser.newPage();
     page.on("pageerror", (error) => surprises.push(`${error.stack}`));
     page.on("request", (request) => request.url().includes(url) || surprises.push(request.url()));

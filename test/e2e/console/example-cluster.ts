@@ -17,6 +17,7 @@ export async function startExampleCluster() {
     server.start();
   }
   await cluster.awaitLeader();
+  await cluster.awaitEqual();
   const client = cluster.client({ timeoutMs: 30_000 });
   for (const retries of [1, 2, 5])
     await client.put(
