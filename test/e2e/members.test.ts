@@ -1,6 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
 import type { MemberStatus } from "../../src/client/kv-client.ts";
-import { tryConnect } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
 import { expectEqualStates } from "./node-states.ts";
 import { cleanUp } from "./processes.ts";
@@ -109,7 +108,7 @@ async function loadOn(cluster: Cluster): Promise<Workload> {
 
 /** Runs a command that knows only the address of server `place`. */
 async function runOn(cluster: Cluster, place: number, args: readonly string[]) {
-  await until("the server listens", () => tryConnect(cluster.address(place)));
+  await until("the server listens", () => cluster.logOf(place).includes("listen"));
   return cluster.cli(["-e", cluster.address(place), "--timeout", "15s", ...args]);
 }
 
