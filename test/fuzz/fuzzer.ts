@@ -1,3 +1,4 @@
+import { existsSync, readFileSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
 import { type Bytes, toHex } from "../../src/lib/bytes.ts";
 import { allocatedBytesOf } from "./allocation-meter.ts";
@@ -124,11 +125,21 @@ async function runCase(target: FuzzTarget, seed: number): Promise<number> {
     const ms = await timed();
     // The machine may have been busy. So a slow case runs again, and fails only when it is slow again.
     if (ms > caseMsMax && target.start === undefined)
-      ensure((await timed()) <= caseMsMax, `a case takes at most ${caseMsMax} ms`);
+      ensure((await ownMsOf(timed)) <= caseMsMax, `a case takes at most ${caseMsMax} ms`);
     return ms;
   } catch (error) {
     throw new Error(failureText(target.name, seed, input, error), { cause: error });
   }
+}
+
+/** Returns how long `run` takes, without the time in which it waits for a free processor. Only Linux tells that time. */
+async function ownMsOf(run: () => Promise<unknown>): Promise<number> {
+  const path = "/proc/thread-self/schedstat";
+  const waitedMs = () => (existsSync(path) ? Number(readFileSync(path, "utf8").split(" ")[1]) / 1e6 : 0);
+  const [startedAt, beforeMs] = [performance.now(), waitedMs()];
+  await run();
+  const lostMs = waitedMs() - beforeMs;
+  return performance.now() - startedAt - lostMs;
 }
 
 function failureText(name: string, seed: number, input: Bytes | undefined, error: unknown): string {
