@@ -169,6 +169,26 @@ export class SessionTable {
     if (!session.byChange.isListed) this.#byChange.add(session.byChange);
   }
 
+  /**
+   * Drops the payloads of these users' successful commands, so that retries get ErrResultGone. A failure keeps its payload,
+   * which holds no values: ErrResultGone would tell the client that the command has succeeded.
+   */
+  dropPayloadsOf(principals: ReadonlySet<number>): void {
+    if (principals.size === 0) return;
+    for (const session of this.#sessions.values()) {
+      if (!principals.has(session.principal)) continue;
+      session.payloads = session.payloads?.filter((place) => {
+        const at = place.sequence - session.first;
+        const { status, revision } = session.results[at]!;
+        if (status !== "OK") return true;
+        session.results[at] = { status, revision, payload: undefined };
+        this.#payloads.remove(place);
+        if (!session.byChange.isListed) this.#byChange.add(session.byChange);
+        return false;
+      });
+    }
+  }
+
   /** Dequeues up to `countMax` session changes that are not stored yet. The caller must write them to the store. */
   takeChanges(countMax = Number.POSITIVE_INFINITY): SessionChange[] {
     const changes: SessionChange[] = [];

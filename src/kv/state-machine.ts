@@ -41,7 +41,7 @@ import { statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { Store } from "./store.ts";
-import { isStillPermitted, resultForRetry } from "./users/apply-check.ts";
+import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
 import type { Users } from "./users/user-table.ts";
 
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
@@ -260,7 +260,9 @@ export class StateMachine {
     }
     this.#advance(index);
     state.clockMs = clockMs;
+    const losing = command.type === "users" ? principalsLosingRights(state.users, command.change) : undefined;
     const result = execute(state, command);
+    if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
     if (session !== undefined) this.#sessions.record(session, principal, index, clockMs, result);
     return this.#noteResult(data, result);
   }

@@ -158,6 +158,27 @@ test("the result of a command reaches neither another user, nor its own user aft
   expect(await stage.status(owner.propose(command))).toBe("ErrResultGone");
 });
 
+test("after each kind of revocation, an empty transaction does not fetch the kept result of an earlier one", async () => {
+  const revocations = {
+    first: [{ type: "revoke-permission", role: "first", access: "read", range: prefix("") }],
+    second: [{ type: "revoke-role", user: "second", role: "second" }],
+    third: [{ type: "delete-role", role: "third" }],
+    fourth: [{ type: "disable" }, { type: "delete-role", role: "fourth" }, { type: "enable" }],
+  } as const;
+  const retries = [];
+  for (const [name, changes] of Object.entries(revocations)) {
+    const [user, session] = [await stage.add(name, ["read", prefix("")]), sessionOf(name)];
+    await stage.answered(user.propose(commandOf([{ type: "get", key: toUtf8("mine") }], session)));
+    retries.push({ changes, retry: () => stage.status(user.propose(commandOf([], session))) });
+  }
+  for (const { changes, retry } of retries) {
+    // The revocations for the other users have left this result alone.
+    expect(await retry()).toBe("OK");
+    for (const change of changes) await stage.change(change);
+    expect(await retry()).toBe("ErrResultGone");
+  }
+});
+
 test("no client may choose the signing key or reset the users, and no snapshot for a client has the key", async () => {
   for (const change of [
     { type: "add-signing-key", secret: new Uint8Array(32) },

@@ -194,6 +194,18 @@ test("the payload of the oldest log entry of all sessions is dropped first, also
   }
 });
 
+test("the payloads that a revocation drops stay gone after a restart, and later ones are kept", () => {
+  const table = new SessionTable(0, 10, 1000 + keptPayloadOverheadBytes);
+  applyReturning(table, stamp("a", 1), 1, 1000);
+  table.takeChanges();
+  table.dropPayloadsOf(new Set([user]));
+  for (const each of [restored(table), table]) {
+    expect(keptIn(each, stamp("a", 1))).toEqual(["gone"]);
+    applyReturning(each, stamp("a", 2), 2, 1000);
+    expect(keptIn(each, stamp("a", 2))).toEqual([1000]);
+  }
+});
+
 test("a payload that was acknowledged, or whose session has ended, takes no memory", () => {
   const table = new SessionTable(0, 2, 2 * (1000 + keptPayloadOverheadBytes));
   applyReturning(table, stamp("a", 1), 1, 1000);

@@ -2,6 +2,7 @@ import type { Command } from "../command.ts";
 import { plainResult, type Result } from "../result.ts";
 import { usesLifetimes } from "../transaction/transaction.ts";
 import { isPermitted, type Rights } from "./permissions.ts";
+import { adminRole, type UserChange } from "./user-change.ts";
 import type { Users } from "./user-table.ts";
 
 /**
@@ -24,4 +25,20 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
   return plainResult("ErrResultGone", kept.revision);
+}
+
+/**
+ * Returns the numbers of the users who may lose a permission through `change`, which is not made yet. Their kept results
+ * must go: `resultForRetry` sees only the retry, and a user can send a harmless command under the number of the original.
+ * A deleted user is not listed, because such a user may send no command at all.
+ */
+export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
+  const losing = [...users.byName.values()].filter(({ name, roles }) => {
+    const isAdmin = roles.includes(adminRole);
+    if (!users.meta.isEnabled) return change.type === "enable" && !isAdmin;
+    if (change.type === "revoke-role") return name === change.user;
+    const shrinksRole = change.type === "revoke-permission" || change.type === "delete-role";
+    return shrinksRole && !isAdmin && roles.includes(change.role);
+  });
+  return new Set(losing.map(({ principal }) => principal));
 }
