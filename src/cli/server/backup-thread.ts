@@ -3,6 +3,7 @@
  * they could cost a leader its leadership. The worker requests the snapshot from the main thread one chunk at a time.
  */
 import { on, once } from "node:events";
+import { rmSync } from "node:fs";
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { parentPort, Worker, workerData } from "node:worker_threads";
@@ -22,6 +23,15 @@ type FromThread = "next" | "done" | { readonly problem: string };
 /** Writes a backup to a temporary file, and returns it open but already unlinked. Rejects with a KvraftError or KVError. */
 export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
   let folder: string | undefined;
+  // A server that stops does not wait for the thread, and the folder holds a copy of the data.
+  const removeAtExit = () => {
+    try {
+      if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
+    } catch {
+      // An error here would change the exit status of the server.
+    }
+  };
+  process.once("exit", removeAtExit);
   try {
     folder = await mkdtemp(`${tmpdir()}/kvraft-backup-`);
     await feedThread(`${folder}/backup`, source, signal);
@@ -35,6 +45,7 @@ export async function saveInThread(source: SnapshotSource, signal: AbortSignal):
     throw new KvraftError("IO_ERROR", `Cannot prepare the backup: ${messageOf(cause)}; ${advice}`, { cause });
   } finally {
     if (folder !== undefined) await rm(folder, { recursive: true, force: true });
+    process.off("exit", removeAtExit);
   }
 }
 

@@ -113,9 +113,19 @@ export class Exchange {
     stream.write(toUtf8(responseHead(response, framing, this.#clock.wallMs())));
     if (this.#head?.method === "HEAD") return stream.sent(0);
     if (typeof body === "function") await body((bytes) => this.#writePart(bytes, isChunked));
+    else if (body.length > bufferedBytesMax) await this.#writeLarge(body);
     else stream.write(body);
+    stream.hold(0);
     if (isChunked) stream.write(toUtf8("0\r\n\r\n"));
     return stream.sent(0);
+  }
+
+  /** Sends the head first. Behind unsent bytes, the stream would copy the body, and count only the copy. */
+  async #writeLarge(body: Bytes): Promise<void> {
+    this.hold(body.length);
+    await this.#stream.sent(0);
+    this.hold(0);
+    this.#stream.write(body);
   }
 
   #writePart(bytes: Bytes, isChunked: boolean): Promise<void> {
