@@ -165,6 +165,7 @@ function randomPlace(prng: Prng): number {
 export function randomMessage(prng: Prng, from: NodeId, to: NodeId): Message {
   const envelope = { from, to, term: randomPlace(prng) };
   const id = (): EntryId => ({ term: randomPlace(prng), index: randomPlace(prng) });
+  const optional = () => prng.pick([undefined, prng.int(1, 1_000_000)]);
   switch (prng.int(1, 8)) {
     case 1:
       return {
@@ -180,6 +181,7 @@ export function randomMessage(prng: Prng, from: NodeId, to: NodeId): Message {
         ...envelope,
         preVote: prng.chance(1, 2),
         granted: prng.chance(1, 2),
+        timeMs: optional(),
       };
     case 3: {
       const prev = { term: Math.min(envelope.term, randomPlace(prng)), index: prng.u32() };
@@ -200,6 +202,7 @@ export function randomMessage(prng: Prng, from: NodeId, to: NodeId): Message {
         ...envelope,
         commit: randomPlace(prng),
         context: randomNumber(prng),
+        timeMs: optional(),
         held: randomPlace(prng),
       };
     case 6:
@@ -211,7 +214,8 @@ export function randomMessage(prng: Prng, from: NodeId, to: NodeId): Message {
         kind: "heartbeat-reply",
         ...envelope,
         context: randomNumber(prng),
-        timeMs: prng.int(1, 1_000_000),
+        timeMs: optional(),
+        revisionInUse: optional(),
       };
   }
 }

@@ -54,7 +54,7 @@ const foundFromBackup: readonly (readonly [number, string])[] = [
  * sim`.
  */
 const rare = new Set([
-  ...["wentOn", "hopeless", "behind", "repeated", "succeeded"],
+  ...["wentOn", "hopeless", "behind", "repeated", "succeeded", "refusedMistakes"],
   ...["reuse", "replace", "lag-handover"],
 ]);
 
