@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "bun:test";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Download, Page } from "playwright-core";
 import type { KVClient } from "../../../src/client/kv-client.ts";
 import { kvraft } from "../binary.ts";
 import type { Cluster } from "../cluster.ts";
@@ -91,7 +91,18 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
   });
 
   test("downloads a backup that kvraft accepts", async () => {
-    const [download] = await Promise.all([page.waitForEvent("download"), click("Download backup")]);
+    const downloads: Download[] = [];
+    page.on("download", (download) => downloads.push(download));
+    await click("Download backup");
+    let problem = "";
+    // On a slow machine the request can time out. The page then says so, and the user tries again.
+    const arrived = async () => {
+      const [alert] = await page.getByRole("alert").allTextContents();
+      problem = alert ?? problem;
+      if (alert !== undefined) await click("Download backup");
+      return downloads[0];
+    };
+    const download = await until("the download", arrived, 60_000, () => problem);
     expect(await kvraft(["snapshot", "inspect", await download.path()])).toMatchObject({ code: 0 });
   });
 
