@@ -44,7 +44,7 @@ const placeCount = 4;
 /** How long (ms) `end` waits by default for a worker to exit. Meant to cover its current work and a slow disk sync. */
 const endMsMax = 10_000;
 /** The `nice` value of a worker. It gives the worker a lower priority than the event loop. */
-const workerNice = 10;
+const workerNice = 5;
 /** The longest sleep (ms) between two steps of a worker's non-urgent work. Sleeping leaves CPU time for clients. */
 const restMsMax = 50;
 
