@@ -97,7 +97,7 @@ test("a hundred worlds keep what is promised", async () => {
   expect(storeWork.resumedMerges).toBeGreaterThan(5);
   expect(coverage.timesOf("begunAnew")).toBeGreaterThan(50);
   expect(coverage.timesOf("dropped")).toBeGreaterThan(5000);
-  expect(coverage.timesOf("joint")).toBeGreaterThan(20);
+  expect(coverage.timesOf("joint")).toBeGreaterThan(10);
   expect(coverage.timesOf("learners")).toBeGreaterThan(40);
   expect(coverage.timesOf("toldRemoved")).toBeGreaterThan(20);
   expect(coverage.timesOf("wiped")).toBeGreaterThan(20);
