@@ -5,7 +5,7 @@ import { processContext } from "./cli/process-context.ts";
 import { isWorker, serveWorker } from "./env/bun-workers.ts";
 import { Upkeep } from "./leveldb/upkeep/upkeep.ts";
 
-/** After Ctrl-C or SIGTERM, a finished command waits this many milliseconds for the reader of its output. */
+/** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
 const lastOutputMs = 1_000;
 
 // The store starts a worker thread for background work on its files. The thread also begins with this file, and must

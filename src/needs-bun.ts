@@ -1,5 +1,5 @@
 // Runtimes other than Bun load this file in place of the entry points that need bun:sqlite (see `exports` in package.json).
-// It exports their names, because a runtime checks the imported names before it runs any code.
+// It exports the same names as they do. Otherwise an import would fail before the helpful error below is thrown.
 
 const missing = undefined;
 

@@ -65,8 +65,8 @@ export class BackupReader {
    * an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // In a store, all user keys start with `userByte`, so they go before the first internal row with a higher prefix.
-    // Repeating `yield* users` is harmless: the first one exhausts the generator.
+    // Yield the user rows before the first internal row whose prefix is above `userByte`, the prefix of all user keys. Only
+    // the first `yield* users` yields anything, because it exhausts the generator.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -25,7 +25,7 @@ export interface Backup {
   readonly keys: number;
   /** The bytes of all keys and values together. */
   readonly bytes: number;
-  /** The number of leases, and of keys with a time to live. Both are absent in format 2, which has neither. */
+  /** `leases` counts the leases, and `expiringKeys` the keys with a time to live. Backup format 2 has neither field. */
   readonly leases?: number;
   readonly expiringKeys?: number;
   /** When the backup was made, for example 2026-11-25T08:00:00.000Z. */

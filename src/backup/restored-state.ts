@@ -55,8 +55,7 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  // The meta record must be yielded exactly once, at its place in key order. `splice` below empties this list, so the
-  // record cannot be yielded again.
+  // The row `metaKey` must be yielded exactly once, at its place in key order. This array holds the row until then.
   const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
   for (const row of saved) {
     if (!("storeKey" in row)) {
@@ -70,7 +69,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** Moves a lease's deadline forward as far as the restore moves the lease clock, so the lease keeps its remaining time. */
+/** Adds `clockAheadMs` to a lease's deadline. A restore adds the same to the lease clock, so the remaining time is kept. */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);

@@ -231,8 +231,8 @@ function tokenize(
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\.?\d/.test(args[token.index]!)) {
-      // Treat a negative number as one positional argument. `parseArgs` reports -12 as two flags, -1 and -2, with one
-      // index.
+      // Add a negative number to the positionals only once. `parseArgs` splits -12 into the flags -1 and -2, which have the
+      // same `token.index`.
       if (numberAt !== token.index) positionals.push(args[token.index]!);
       numberAt = token.index;
     } else if (token.kind === "option")

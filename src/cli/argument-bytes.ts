@@ -17,8 +17,8 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * Takes `args` as the runtime decoded them, and returns them with invalid UTF-8 bytes escaped instead of lost.
- * `bytesOfArgument` converts each result to its original bytes.
+ * Recovers the invalid UTF-8 bytes that the runtime lost when it decoded `args`. Returns the arguments with these bytes
+ * escaped. `bytesOfArgument` converts each returned argument to its original bytes.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];

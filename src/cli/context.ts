@@ -57,7 +57,7 @@ export interface Context {
 }
 
 export interface OpenFile {
-  /** The length in bytes; 0 when it is not known. */
+  /** The size of the file in bytes; 0 when it is not known. */
   readonly bytes: number;
   readonly chunks: Iterable<Bytes>;
 }
@@ -68,7 +68,7 @@ export interface PromptContext {
   readonly isForPeople: boolean;
   /** The client that all commands of the prompt share. */
   readonly client: Client;
-  /** The request timeout of this client; undefined for the default. */
+  /** The request timeout of `client`, in ms. Undefined if it uses the default. */
   readonly timeoutMs: number | undefined;
 }
 
@@ -144,7 +144,7 @@ export interface Output {
   /** Whether the terminal prints control sequences as text instead of obeying them (TERM=dumb). */
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
-  /** The underlying output, which writes text unchanged. Set only on a wrapper that converts text to JSON (messages.ts). */
+  /** If this output converts text to JSON (messages.ts), `plain` is the output that it wraps. Otherwise undefined. */
   readonly plain?: Output;
   /**
    * Like `write`, with backpressure: resolves with true when `data` has been flushed, and with false when the write

@@ -141,7 +141,7 @@ function flagTable(flags: readonly Flag[]): string[] {
   return helpList(flagRows(flags));
 }
 
-/** Returns the spelling and the summary of each flag that is meant for people. */
+/** Returns the syntax, such as `-h, --help`, and the summary of each flag that is not hidden. */
 export function flagRows(flags: readonly Flag[]): [spelling: string, summary: string][] {
   return flags
     .filter(({ isHidden }) => !isHidden)

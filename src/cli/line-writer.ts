@@ -10,7 +10,7 @@ const tab = 0x09;
 const doubleQuote = 0x22;
 
 /**
- * A buffered writer for lines of tab-separated fields. It waits for a slow reader, so memory use stays bounded.
+ * A buffered writer for lines of tab-separated fields. It waits when the output is slow, so memory use stays bounded.
  *
  * Call `flush` after the last line. When `endLine` or `flush` resolves with false, the output is closed or has failed, and
  * the command should stop.
@@ -72,7 +72,8 @@ export class LineWriter {
   }
 
   /**
-   * Waits for the previous write, starts writing `#piece`, and swaps the two buffers. False if the previous write failed.
+   * Waits for the previous write, and returns false if it failed. Otherwise starts writing the buffer `#piece`, and swaps
+   * it with `#otherPiece`.
    */
   async #send(): Promise<boolean> {
     if (!(await this.#sent)) return false;

@@ -52,8 +52,8 @@ export function jsonLine(object: unknown): string {
 }
 
 /**
- * Confirms a successful write: prints `text`, such as "OK", or `fields` with -o json. Prints nothing in a script that is
- * piped into `repl` or `dev`.
+ * Confirms a successful write by printing `text`, such as "OK". With `-o json`, prints `fields` instead. Prints nothing in a
+ * script that is piped into `repl` or `dev`.
  */
 export function printDone(
   { stdout, prompt }: Context,

@@ -87,7 +87,7 @@ function statusOf(nodes: readonly NodeStatus[]): number {
 /** Formats the table of `kvraft status`. Its legend avoids role names, so that `grep leader` does not match the legend. */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
-  // An unreachable node reports nothing, but the leader knows its name and its lag.
+  // Finds a node in the leader's list of followers. That list has the name and the lag even of an unreachable node.
   const atLeader = ({ nodeId, address }: NodeStatus) =>
     followers.find((each) => (nodeId === undefined ? each.address === address : each.nodeId === nodeId));
   const isUpgrade = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);

@@ -29,11 +29,11 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * An attempt just before a call's deadline gets a very short timeout. If it had at most this many ms, timing out says
- * little about the server, so the call's error message gives the previous attempt's failure instead.
+ * An attempt with a timeout of at most this many ms can time out even on a healthy server. Such attempts happen just before
+ * a call's deadline. If one times out, the call's error message reports the previous attempt's failure instead.
  */
 export const lastMomentMs = 50;
-/** The reason in the error message of a call that ends before any of its attempts has failed. */
+/** A call's error message normally quotes the last failed attempt. It uses this text if no attempt has failed yet. */
 export const noneAsked = "no server was asked";
 /**
  * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
@@ -41,8 +41,8 @@ export const noneAsked = "no server was asked";
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * How long after its deadline an overdue call is rejected, in ms. The delay lets the last attempt report whether it sent
- * the request: if no attempt did, the outcome is `not-done` rather than `unknown`.
+ * The client rejects an unfinished call this many ms after its deadline. The delay lets the last attempt report whether it
+ * sent the request. If no attempt sent it, the outcome is `not-done` rather than `unknown`.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */

@@ -38,8 +38,8 @@ export interface KVClientOptions extends LoginOptions {
    */
   readonly pinned?: boolean;
   /**
-   * If true, a call rejects with `Unreachable` instead of retrying when every server's port is closed or has mismatched TLS
-   * settings. Applies only until the client's first successful connection, so that a running program survives a restart of
+   * If true, a call does not retry when all servers have closed ports or mismatched TLS settings. It rejects with
+   * `Unreachable`. This applies only until the client has connected once, so that a running program survives a restart of
    * all servers. Default: false.
    */
   readonly failFast?: boolean;

@@ -22,7 +22,8 @@ export class DeadlineTimer {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#atMs = deadlineMs;
-    // Fire slightly after the deadline, so that a call's last attempt times out first and reports whether it was sent.
+    // Fire slightly after the deadline. The call's last attempt then times out first, and can report whether the request
+    // was sent.
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
     this.#timer = this.#clock.after(waitMs, () => {
       this.stop();

@@ -11,8 +11,8 @@ import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 const smallBytes = 4096;
 
 /**
- * Prepares `value`, a view into the receive buffer `source`, for the caller to keep. Copies it if it is small, or much
- * smaller than `source`, because a view keeps the whole buffer in memory.
+ * Returns `value` or a copy of it, for the caller to keep. `value` is a view into the receive buffer `source`, and keeps
+ * that whole buffer in memory. So it is copied if it is small, or much smaller than `source`.
  */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);

@@ -141,9 +141,9 @@ export { clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect }
 
 export interface SnapshotOptions {
   /**
-   * With true, the snapshot contains everything that the node had applied when the request arrived. So a snapshot of
-   * the leader contains every write that was acknowledged before the call. With false, the snapshot contains what the
-   * node has already made durable in its store. Default: false.
+   * If true, the snapshot contains everything that the node had applied when the request arrived. So a snapshot of the
+   * leader contains every write that was acknowledged before the call. If false, the snapshot contains only what the node
+   * has already made durable in its store. Default: false.
    */
   readonly fresh?: boolean;
   /** The address of the node that sends the snapshot. It need not be a member. Default: the leader. */
@@ -194,7 +194,7 @@ export class KVClient extends KeyClient {
   readonly #spareKeys = new SpareKeys();
   readonly #members: MemberCalls;
   readonly #watches: ClientWatches;
-  /** Each open `SnapshotStream` has its own connection. They are tracked here so that `close` can close them. */
+  /** The connections of the open `SnapshotStream`s, one per stream. `close` closes them. */
   readonly #snapshotEnds = new Set<ClientEnd>();
 
   constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
@@ -385,7 +385,7 @@ export class KVClient extends KeyClient {
     }
   }
 
-  /** Returns a new client with the same options, for the same cluster and all servers that this client knows. */
+  /** Returns a new client with the same options and cluster id. It starts with all server addresses that this one knows. */
   duplicate(): KVClient {
     const { search, env, timeoutMs } = this.#core;
     const addresses = search.ends.map(({ address }) => address);

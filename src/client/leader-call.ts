@@ -34,7 +34,7 @@ export interface LeaderRequest<T> {
 /** Receives the result of a request. Exactly one of these methods is called, exactly once. */
 export interface ResultReceiver<T> {
   found(payload: T, end: ClientEnd): void;
-  /** The servers answered that the key does not exist. */
+  /** Called when the servers answer that the key does not exist. */
   missing(): void;
   failed(error: unknown): void;
 }

@@ -144,7 +144,7 @@ export class LeaderSearch {
     for (const end of others) if (!kept.includes(end)) void end.close();
   }
 
-  /** Call after any reply on the connection `end`. If its server has announced a new member list, the search adopts it. */
+  /** Call after any reply on the connection `end`. Updates the known servers if a new member list has arrived on it. */
   heard(end: ClientEnd): void {
     this.#learnFrom(end);
   }
@@ -166,8 +166,8 @@ export class LeaderSearch {
    * Notes that an attempt at `end` has failed, and chooses the server for the next attempt. Returns how long to wait
    * before the next attempt, in ms. `timeoutMs` was the time limit of the failed attempt.
    *
-   * An attempt that timed out with less than half the usual timeout does not change the server: a healthy but distant
-   * leader may simply need longer.
+   * If the attempt timed out and `timeoutMs` was less than half the usual limit, the search stays with the same server.
+   * A healthy but distant leader may simply need longer.
    *
    * If `end` is still connecting, the search prefers a server that is already connected. `end` keeps connecting in the
    * background.
@@ -197,15 +197,15 @@ export class LeaderSearch {
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
-      // Back off only once every member has been tried, to find the leader quickly. Skip the backoff after a timeout,
-      // which was a wait already.
+      // To find the leader quickly, try every member before backing off. Do not back off after a timeout, because the client
+      // has already waited.
       const rounds = this.#failures - this.#memberCount;
       if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
     return Math.max(0, this.#notBeforeMs - nowMs);
   }
 
-  /** An error text that says why requests to each member have failed. Undefined if fewer than two members have failed. */
+  /** An error text that lists why requests have failed, member by member. Undefined unless at least two have failed. */
   get report(): string | undefined {
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
@@ -277,8 +277,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether to follow a redirect from the server `end` to `leader`. False if no leader was named, or after `selfNamedMax`
-   * redirects in a row that pointed back to their sender.
+   * Whether to follow a redirect from the server `end` to `leader`. False if no leader was named, if `isPinned` is set, or
+   * if servers have redirected the client to themselves `selfNamedMax` consecutive times.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;
@@ -288,8 +288,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Updates the list of servers when `end` has received a new list of members. Each server sends this list when the
-   * client connects, and again when the list changes.
+   * Updates the known servers if a new member list has arrived on the connection `end`. A server sends its member list when
+   * the client connects, and again when the members change.
    */
   #learnFrom(end: ClientEnd): void {
     const { servers } = end;

@@ -18,7 +18,7 @@ import { isToldByLeader, type MemberList, memberListOf } from "./member-list.ts"
  */
 export type MemberReference = string | { readonly nodeId: string; readonly address: string };
 
-/** A change of the members. All parts of it take effect together. */
+/** A membership change. All its promotions, removals and replacements take effect together. */
 export interface MemberChange {
   /** Learners that become voters. */
   readonly promote?: readonly MemberReference[];

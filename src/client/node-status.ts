@@ -22,14 +22,14 @@ export interface FollowerStatus {
 
 /** Totals since the start of a server. They show how well the server batches its work. */
 export interface NodeCounters {
-  /** Turns of the event loop in which the server has run Raft. */
+  /** The number of event loop turns in which the server has run its Raft core. */
   readonly turns?: number;
   /** How many synced writes the server has made to its Raft log, and how many entries they contained in total. */
   readonly logWrites?: number;
   readonly logEntries?: number;
   /** The number of AppendEntries messages sent, summed over all followers. */
   readonly appends?: number;
-  /** Writes to the sockets of clients and peers, and the bytes in them. */
+  /** `socketWrites` counts the writes to the sockets of clients and peers. `socketBytes` counts the bytes written. */
   readonly socketWrites?: number;
   readonly socketBytes?: number;
   /** The part of `socketWrites` that went to peers. */

@@ -4,7 +4,7 @@ import type { Bytes } from "../lib/bytes.ts";
 
 /** Data from a transaction's reply that is needed to build the result of each operation. */
 export interface ResultContext {
-  /** The received bytes. The keys and values of the result are views of them. */
+  /** The buffer that holds the reply. The keys and values of the result are views into this buffer. */
   readonly source: Bytes;
   /** The revision of the database after the transaction. */
   readonly revision: number;

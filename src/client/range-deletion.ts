@@ -12,8 +12,8 @@ import { type RangeReads, rangeRead } from "./range-reads.ts";
 const name = "delete the range";
 
 /**
- * Deletes the keys of a range, and returns how many were deleted. When the servers cannot delete the range in one
- * transaction, the client deletes it in slices. The time limit in `options` holds for each slice.
+ * Deletes the keys of a range, and returns how many were deleted. If the range is too large for one transaction, the client
+ * deletes it in slices. Each slice gets the full timeout in `options`.
  */
 export async function deleteRange(
   send: SendChange,
@@ -38,8 +38,8 @@ export async function deleteRange(
       if (end === undefined) return count;
       rest = { start: end, end: range.end };
     } catch (error) {
-      // Try a smaller slice when this one was too large for a transaction. Its keys may be very long, or other programs
-      // may have added keys.
+      // If the slice was too large for one transaction, retry with half as many keys. This happens when keys are very long,
+      // or when other programs have added keys to the slice.
       if (!isTooMuch(error) || keysPerSlice === 1) throw count === 0 ? error : incomplete(error, count);
       keysPerSlice = Math.floor(keysPerSlice / 2);
     }

@@ -35,7 +35,7 @@ export interface ScanOptions extends RangeOptions {
   readonly reverse?: boolean;
   /** The scan returns at most this many records. Default: no limit. */
   readonly limit?: number;
-  /** Reads no values. The records then have only a key. */
+  /** If true, the scan returns only the keys, without their values. */
   readonly keysOnly?: boolean;
 }
 
@@ -87,7 +87,7 @@ export class RangeReads {
     return this.pagesOf({ name, decode }, asked, options);
   }
 
-  /** Yields all pages of a read, decoded by `read.decode`. Unlike `pages`, it also works for rows that are not keys. */
+  /** Yields all pages of a read, decoded by `read.decode`. Unlike `pages`, it works for any type of row, such as leases. */
   async *pagesOf<Row>(
     read: PagedRead<Row>,
     asked: RangeRead,

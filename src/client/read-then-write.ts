@@ -93,8 +93,8 @@ export class ReadThenWrite {
   }
 
   /**
-   * Reads a key, and runs the operations that `operationsFor` returns for its record. When the key has changed meanwhile,
-   * begins again. Returns undefined when `operationsFor` returns undefined.
+   * Reads a key, passes its record to `operationsFor`, and runs the returned operations. Retries if the key has changed
+   * since the read. Returns undefined if `operationsFor` does.
    */
   async #write(
     name: string,
@@ -129,7 +129,7 @@ export class ReadThenWrite {
     }
   }
 
-  /** Reads and writes the key once. `isTrue` of the result is false if the key has changed in between. */
+  /** Makes one attempt to read and then write `key`. The result's `isTrue` is false if the key changed after the read. */
   async #tryOnce(
     name: string,
     key: Bytes,

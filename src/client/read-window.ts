@@ -15,7 +15,7 @@ import type { LeaderCalls } from "./leader-calls.ts";
 interface AskedRead<T> {
   /** The name of the call in error messages, for example "get". */
   readonly name: string;
-  /** Decodes the payload of the answer when the key exists. */
+  /** Decodes the payload of the answer. Not called if a read of a single key finds nothing. */
   readonly decode: (payload: ByteReader, head: AnswerHead) => T;
   readonly timeoutMs: number;
   readonly resolve: (value: T | undefined) => void;

@@ -5,7 +5,7 @@ import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
 import { withRemainingTime } from "./remaining-time.ts";
 
-/** A key with its value and metadata. Safe to keep: it does not hold a much larger receive buffer in memory. */
+/** A key with its value and metadata. Keeping this object does not keep a much larger receive buffer in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */
@@ -20,7 +20,10 @@ export class ScannedRecord {
   declare readonly lease?: string;
   /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
   declare readonly expires?: number;
-  /** The key's remaining time to live when the server answered, in ms. Absent if it has none, and in watch events. */
+  /**
+   * The key's remaining time to live when the server answered, in ms. Absent if the key has no time to live. Always absent
+   * in watch events.
+   */
   declare readonly remainingMs?: number;
 
   constructor(

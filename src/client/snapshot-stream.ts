@@ -43,7 +43,7 @@ export interface SnapshotStreamOptions {
  * chunks have arrived and their checksum is right.
  */
 export class SnapshotStream implements AsyncIterable<Bytes> {
-  /** The id of the cluster that the node belongs to. */
+  /** The id of the cluster that this snapshot comes from. */
   readonly clusterId: string;
   readonly #options: SnapshotStreamOptions;
   readonly #head: SnapshotHead;

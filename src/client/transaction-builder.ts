@@ -36,7 +36,7 @@ export interface ElseResult<Else extends Operations> {
   readonly results: ResultsOf<Else>;
 }
 
-/** What each stage of the transaction builder passes to the next: how to send the transaction, and with which options. */
+/** The function that sends a transaction, and its options. Each stage of the transaction builder passes them on. */
 interface Origin {
   readonly send: SendChange;
   readonly options: WriteOptions;
@@ -139,7 +139,7 @@ export class ReadyTransaction<Result> implements PromiseLike<Result> {
     });
   }
 
-  /** Whether the transaction was made with `whileHeld`. */
+  /** Whether the transaction may run only while a lock is held (the option `whileHeld`). */
   get needsLock(): boolean {
     return this.parts.options.whileHeld !== undefined;
   }

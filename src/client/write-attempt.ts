@@ -18,15 +18,15 @@ export interface Write extends Linked<Write> {
   readonly deadlineMs: number;
   /** Decodes the result of the write from the answer of the servers. */
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
-  /** Resolves the caller's promise with the result of `read`, or with false if the key to delete did not exist. */
+  /** Resolves the caller's promise with the result of `read`. A delete of a missing key resolves with false instead. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: KVError) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
   session: Session | undefined;
   sequence: number;
   /**
-   * The number of sent attempts that may have reached the leader's log, or still may. At 0, the write has certainly not
-   * been applied.
+   * Counts the attempts to send this write that may have reached the leader's log, or may still reach it. If the count is
+   * 0, the write has certainly not been applied.
    */
   openAttempts: number;
   /**
@@ -48,7 +48,7 @@ export interface Session {
   usedAtMs: number;
 }
 
-/** The callbacks through which an `Attempt` has `WriteQueue` encode its request and handle its reply. */
+/** The callbacks that encode an `Attempt`'s request and handle its reply. `WriteQueue` provides them. */
 export interface Sender {
   readonly clock: Clock;
   encode(body: ByteWriter, attempt: Attempt): void;

@@ -73,8 +73,9 @@ export class WriteQueue {
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
-   * How many writes may currently be in flight. Drops to 1 when a write is refused permanently, and grows by 1 with each
-   * answer. Each such refusal resends all later writes, which is wasteful if they fail too, as with a full quota.
+   * How many writes may be in flight now. Drops to 1 when a write is refused permanently, and grows by 1 with each answer.
+   * After such a refusal the queue resends all later writes. The small window saves work if they fail too, for example
+   * because the disk quota is exceeded.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;
@@ -172,9 +173,9 @@ export class WriteQueue {
   }
 
   /**
-   * Estimates the current time on the cluster's lease clock, as the start time of a new session. Uses the time in the
-   * leader's last `ErrSessionEnded` reply if there is one, else the time from the handshake with the server `end`, else
-   * the reading that an earlier session used.
+   * Estimates the current lease time, to use as the start time of a new session. The estimate is based on the first of
+   * these that exists: the time in the leader's last `ErrSessionEnded` reply, the time in the handshake with the server
+   * `end`, or the time that a server reported for an earlier session.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -226,7 +227,8 @@ export class WriteQueue {
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
     // Ignore an outdated failure: since this attempt was sent, the queue has already begun to resend all writes.
     if (round !== this.#round) return;
-    // A very short attempt can time out even on a healthy server, so prefer an earlier failure for the error message.
+    // Remember the failure for the error message. The timeout of a very short attempt does not replace an earlier failure,
+    // because such an attempt can time out even on a healthy server.
     const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#nextRound(attempt, reply);
@@ -288,9 +290,9 @@ export class WriteQueue {
       if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
-    // This attempt was refused, but an earlier attempt may have added the write to the log, for example at a server
-    // that allows larger values. The client cannot learn any more whether the write was applied. The same holds for the
-    // client's later writes that were already sent.
+    // Fail the write with an unknown outcome. This attempt was refused, but an earlier attempt may have reached the log, for
+    // example at a server that allows larger values. The client can no longer learn whether the write was applied. The same
+    // holds for the client's later writes that were already sent.
     giveUp(write, failure.code, failure.text);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;

@@ -26,8 +26,8 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending call that `ended` must wait for, but that does not delay writes, such as a read from a snapshot.
-   * Returns `call`.
+   * Registers a pending call that does not delay later writes, such as a read from a snapshot. The promise `ended` still
+   * waits for it. Returns `call`.
    */
   other<T>(call: Promise<T>): Promise<T> {
     this.#callsEnded = endOfBoth(this.#callsEnded, call);

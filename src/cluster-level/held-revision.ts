@@ -11,8 +11,8 @@ const renewalMs = 10_000;
 const heldMsMax = 600_000;
 
 /**
- * Fetches the cluster's current revision for a snapshot or an iterator. Protects it from compaction by reading at that
- * revision periodically, until `release` or for at most `heldMsMax`.
+ * Fetches the cluster's current revision for a snapshot or an iterator. Then reads at that revision periodically, so that
+ * the servers do not compact it. Stops when `release` is called, or after `heldMsMax`.
  */
 export class HeldRevision {
   /** The cluster's revision, fetched by the constructor. Rejects with a KVError when the cluster does not answer. */

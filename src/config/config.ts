@@ -123,13 +123,13 @@ export interface Limits {
   readonly clientOutputBytes: number;
   /** The maximum bytes buffered for all clients together: partly received requests, and replies that are not read yet. */
   readonly clientBytes: number;
-  /** The size in bytes at which the store flushes its memtable at the latest. A small store flushes earlier. */
+  /** The store flushes its memtable when the memtable reaches this many bytes. A store with little data flushes earlier. */
   readonly memtableBytes: number;
   /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */
   readonly segmentBytes: number;
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /** A size cap for `logTailEntries`: fewer entries are enough if they already occupy this many bytes on disk. */
+  /** Log compaction may keep fewer than `logTailEntries` entries if the kept ones take at least this many bytes on disk. */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;

@@ -78,7 +78,10 @@ export class GivenSettings {
     return [...this.#used.values()].filter(({ setting }) => !hasParts(setting));
   }
 
-  /** Records a setting's value and source for `kvraft config show`. Null (not set) never replaces an earlier record. */
+  /**
+   * Records a setting's value and source for `kvraft config show`. A `value` of null means "not set", and never replaces a
+   * value that is already recorded.
+   */
   record(setting: string, value: string | null, source = "the default"): void {
     if (value !== null || !this.#used.has(setting)) this.#used.set(setting, { setting, value, source });
   }

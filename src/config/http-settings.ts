@@ -9,7 +9,10 @@ export interface HttpSettings {
    * Whether to allow HTTP writes while authentication is off. If `listen` is a loopback address, they are allowed anyway.
    */
   readonly allowWrites: boolean;
-  /** Additional names that the API accepts in the Host header. It is checked only while authentication and TLS are off. */
+  /**
+   * Additional names that the API accepts in the Host header. The API checks this header only while both authentication and
+   * TLS are off.
+   */
   readonly hosts: readonly string[];
   /** The maximum number of HTTP connections. */
   readonly connections: number;
@@ -19,8 +22,8 @@ export interface HttpSettings {
 export const httpConnectionsMin = 8;
 
 /**
- * Reads the key `http`. Returns undefined if the server has no HTTP port, or a setting is wrong. `taken` are the addresses
- * on which the server listens for its native protocol.
+ * Reads the `http` section of the configuration. Returns undefined if the server has no HTTP port, or a setting is invalid.
+ * `taken` lists the addresses on which the server listens for its native protocol.
  */
 export function readHttp(file: Mapping, taken: readonly Address[]): HttpSettings | undefined {
   const from = file.mapping("http");

@@ -87,5 +87,5 @@ function textOf(key: keyof Limits, value: number): string {
   return key.endsWith("Bytes") ? formatSize(value) : String(value);
 }
 
-/** The space, in bytes, to allow for a put's headers in a request, log entry or reply, beyond its key and value. */
+/** The bytes reserved for the headers of a put in a request, log entry or reply. The key and the value are not included. */
 export const putOverheadBytes = 4096;

@@ -3,7 +3,8 @@ import { readPath, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /**
- * The maximum number of cluster keys. Key rotation needs two. Each key adds one HMAC to the cost of refusing an intruder.
+ * The maximum number of cluster keys. Key rotation needs two. The limit is low, because the server computes one HMAC per key
+ * before it refuses an intruder.
  */
 const clusterKeysMax = 4;
 

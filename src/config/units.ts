@@ -27,7 +27,7 @@ export function parseDuration(text: string): number | undefined {
   return parseQuantity(text, msByUnit, "ms");
 }
 
-/** Returns bytes, or undefined when the text is not a size. */
+/** Parses a size such as `8MiB` into a number of bytes. Returns undefined if the text is not a size. */
 export function parseSize(text: string): number | undefined {
   return parseQuantity(text, bytesByUnit, "B");
 }

@@ -45,7 +45,7 @@ export class Problems {
     this.#found.push({ line, text: text.replace(/\p{Cc}/gu, "?") });
   }
 
-  /** Returns the place as text for a message: `file:line`, or the name of a flag or variable. */
+  /** Describes where a setting was given, for a message: `file:line`, or the name of a flag or environment variable. */
   nameOf(line: Place): string {
     return typeof line === "string" ? line : `${this.fileName}:${line}`;
   }
@@ -247,7 +247,7 @@ export class Mapping {
     const lines = new LineCounter();
     const document = parseDocument(String(scalar), { prettyErrors: false, uniqueKeys: false });
     const root = document.errors.length === 0 ? document.contents : null;
-    // The search for anchors takes a time that grows with the square of the depth, and invalid text needs none.
+    // Skip the search for anchors if the YAML is invalid. The search takes quadratic time in the nesting depth.
     const anchored = root === null ? new Map() : anchoredNodes(document);
     return { anchored, merged: new Map(), root, lines, problems, given, place: line };
   }

@@ -18,8 +18,8 @@ export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // Sync the parent even if `path` already existed: its creator may have crashed before syncing. The exception is an
-    // existing folder in an unreadable parent, which cannot be synced and was presumably set up by another user.
+    // Sync the parent folder even if `path` already existed: its creator may have crashed before syncing. Skip the sync only
+    // if `path` existed and the parent is unreadable. Such a parent cannot be synced, and probably belongs to another user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -83,8 +83,8 @@ export class BunDisk implements Disk {
   }
 
   remove(path: string, freeing: "now" | "soon" = "now"): void {
-    // Freeing a file's disk space is slow, and happens when its last descriptor is closed. For "soon", keep the file open
-    // while deleting it, and then close it asynchronously.
+    // The system frees a deleted file's space when its last descriptor is closed, and that is slow. So if `freeing` is
+    // "soon", keep the file open while deleting it, and then close it asynchronously.
     const descriptor = freeing === "soon" ? openIfPossible(path) : undefined;
     try {
       attempt("remove", path, () => fs.rmSync(path, { force: true }));

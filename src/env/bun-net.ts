@@ -73,11 +73,13 @@ function rawSocketOf(
 }
 
 /**
- * Returns an error code if this machine has no route to `address`, otherwise undefined. Needed because Bun reports a missing
- * TCP route as ECONNREFUSED. The check connects a UDP socket, which sends nothing but fails without a route.
+ * Returns an error code if this machine has no route to `address`, otherwise undefined. Bun reports a missing TCP route as
+ * ECONNREFUSED, so this function connects a UDP socket instead. That sends nothing, but fails without a route.
  *
- * A dead host on the local network is not detected, but kvraft's connect timeout fires before the kernel reports such a host
- * (three seconds). `address` must be an IP address, because Bun would block the event loop to resolve a name.
+ * A dead host on the local network is not detected. This does no harm: the kernel needs three seconds to report such a host,
+ * and kvraft's connect timeout is shorter.
+ *
+ * `address` must be an IP address, because Bun would block the event loop to resolve a name.
  */
 async function noRouteTo(address: string, port: number): Promise<string | undefined> {
   try {

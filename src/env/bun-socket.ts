@@ -107,8 +107,8 @@ export class BunSocket implements Socket {
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const rejectUnauthorized = !context.insecureSkipVerify;
     this.#handshakeEnded = (isComplete, error) => {
-      // Bun reports a host name mismatch as a failed handshake even when verification is off. So without verification,
-      // having received the server's certificate also counts as success.
+      // If verification is off, accept the handshake if it completed or the server's certificate has arrived. Bun reports a
+      // host name mismatch as a failed handshake even without verification.
       const isAccepted = rejectUnauthorized
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());

@@ -49,8 +49,8 @@ const workerNice = 5;
 const restMsMax = 50;
 
 /**
- * How long (ms) `wait` sleeps, instead of spinning, when a worker has posted a message but has not yet incremented the
- * shared message counter.
+ * A worker first posts a message, and then increments a shared counter. If `wait` runs between these two steps, it sleeps
+ * for this many ms instead of spinning.
  */
 const countedMs = 0.1;
 /** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */

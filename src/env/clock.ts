@@ -7,10 +7,7 @@ export interface Timer {
 export interface Clock {
   /** Returns a time in ms that never goes backwards. Its origin is arbitrary, so do not compare values across processes. */
   monotonicMs(): number;
-  /**
-   * Returns the whole milliseconds since 1970. This time may jump, so it is only used as a time stamp for people and
-   * in log entries.
-   */
+  /** Returns the whole milliseconds since 1970. This time may jump, so use `monotonicMs` to measure durations. */
   wallMs(): number;
   /** Calls `run` once, after at least `ms` milliseconds. */
   after(ms: number, run: () => void): Timer;

@@ -136,7 +136,7 @@ export class HostNames {
   }
 }
 
-/** Returns the code without the prefix `DNS_`, so `DNS_ENOTFOUND` becomes `ENOTFOUND`. */
+/** Returns the code of `error` without the prefix `DNS_`, so `DNS_ENOTFOUND` becomes `ENOTFOUND`. */
 function codeOf(error: unknown): string {
   if (typeof error !== "object" || error === null || !("code" in error)) return String(error);
   return String(error.code).replace(/^DNS_/, "");

@@ -41,9 +41,9 @@ export interface Socket {
    */
   startTls?(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void;
   /**
-   * Performs the server side of a TLS handshake if the peer starts one. Plaintext from a peer that does not is passed to
-   * the handler, so check `isEncrypted`. If the handshake or the certificate check fails, calls `rejected` and delivers no
-   * data; the caller may then write an error message, and must close the socket. Has no timeout of its own.
+   * Performs the server side of a TLS handshake if the peer starts one. If the peer sends plaintext instead, the handler
+   * receives it, so check `isEncrypted`. If the handshake or the certificate check fails, calls `rejected` and delivers no
+   * data. The caller may then write an error message, and must close the socket. The handshake has no timeout of its own.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
   /** True for an in-memory connection from this process's HTTP server, which verifies client certificates itself. */
@@ -76,7 +76,7 @@ export interface Net extends Dialer {
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
 }
 
-/** Opens outgoing connections. Unlike `Net`, it cannot listen, which clients do not need. */
+/** Opens outgoing connections. This is the only part of `Net` that a client needs. */
 export interface Dialer {
   /**
    * Starts to connect, and later calls either `opened` or `failed`, unless `cancel` is called first. Has no timeout except

@@ -1,6 +1,6 @@
 /** A table file that `OpenTables` may close at any time to free a file descriptor. The next read reopens it. */
 export interface Closable {
-  /** When this table was last used, as a sequence number. `OpenTables` closes the table with the lowest one first. */
+  /** A counter value that tells how recently this table was used. `OpenTables` first closes the table with the lowest. */
   lastUse: number;
   closeFile(): void;
 }
@@ -44,7 +44,7 @@ export class OpenTables {
     table.lastUse = ++this.#uses;
   }
 
-  /** Forgets a table that is closed. */
+  /** Removes a closed table from the set of open tables. */
   delete(table: Closable): void {
     this.#tables.delete(table);
   }
@@ -64,7 +64,7 @@ export class OpenTables {
 
 /** The largest number of table files that one thread keeps open. LevelDB has the same default. */
 const openTablesMax = 1000;
-/** How many file descriptors are set aside for connections and non-table files before table files get their share. */
+/** This many file descriptors are reserved for connections and non-table files. Table files get a share of the rest. */
 const otherDescriptors = 152;
 const openTablesMin = 8;
 

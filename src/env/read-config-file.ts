@@ -2,7 +2,10 @@ import { fromUtf8Strict } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { readGivenFile } from "./read-given-file.ts";
 
-/** Returns the text of a configuration file. Throws as `readGivenFile` does, and CONFIG if it is missing or not UTF-8. */
+/**
+ * Returns the text of a configuration file. Throws CONFIG if the file is missing or not UTF-8, and passes on the errors of
+ * `readGivenFile`.
+ */
 export function readConfigFile(path: string, bytesMax: number): string {
   const bytes = readGivenFile(path, bytesMax);
   const text = bytes && fromUtf8Strict(bytes);

@@ -55,12 +55,12 @@ const cacheKib = 2048;
  */
 const lockPatience = "PRAGMA busy_timeout=100";
 /**
- * How often to try to create and lock a backup's `.part` file when other processes race for the same name. Each retry
+ * The maximum number of attempts to create and lock a backup's `.part` file while other processes try the same. Each retry
  * follows a random pause of up to `pauseMsMax` ms, so that one process wins.
  */
 const attemptsMax = 10;
 const pauseMsMax = 20;
-/** A backup is synced after every this many bytes, so that one huge sync cannot stall a server on the same disk. */
+/** A backup is synced each time it grows by this many bytes. One huge sync could stall a server on the same disk. */
 const syncEveryBytes = 4 * 1024 * 1024;
 
 /**

@@ -201,7 +201,7 @@ export class SqliteBlocks {
   #findLeaves(): Leaves {
     let level: Leaves = { leaves: [rootPage], lastBlocks: [noLastBlock] };
     for (let levels = 0; levels < levelsMax; levels++) {
-      // All leaves of a B-tree have the same depth, so it is enough to test the first page of this level.
+      // If the first page at this depth is a leaf, all are, because all leaves of a B-tree have the same depth.
       if (this.#read(level.leaves[0]!)[0] === leafPage) return level;
       const below: Leaves = { leaves: [], lastBlocks: [] };
       for (const [at, number] of level.leaves.entries()) {
@@ -245,7 +245,7 @@ interface Leaves {
   readonly lastBlocks: number[];
 }
 
-/** A placeholder for the last block number under the rightmost page of a B-tree level, which SQLite does not store. */
+/** The value in `lastBlocks` for the rightmost page of a B-tree level. SQLite stores no upper bound for that page. */
 const noLastBlock = 0xffff_ffff;
 
 /** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */

@@ -29,7 +29,7 @@ import {
 
 /** The size (KiB) of SQLite's page cache while it builds a table file. */
 const builderCacheKib = 512;
-/** A new table file is synced after every this many bytes, so that one huge sync cannot stall the Raft log's writes. */
+/** A new table file is synced each time it grows by this many bytes. One huge sync could stall the Raft log's writes. */
 const syncEveryBytes = 1024 * 1024;
 /**
  * A thread requests a garbage collection after every this many bytes read from table files. The read buffers lie outside

@@ -26,7 +26,7 @@ export interface DialRuntime {
   readonly names: HostNames;
   /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
   adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
-  /** Checks a refused connection. Returns an error code when the true reason is a missing route to the host. */
+  /** Called after ECONNREFUSED. Returns an error code if the real cause is that there is no route to the host. */
   noRouteTo?(address: string, port: number): Promise<string | undefined>;
 }
 
@@ -124,9 +124,7 @@ export class TcpDial {
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
-  /**
-   * Calls `failed` in a later turn of the event loop. If `failed` throws (a bug), nothing there can swallow the exception.
-   */
+  /** Calls `#failed` in a later turn of the event loop, so that no caller can swallow an exception (a bug) from it. */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
       if (this.#isOver) return;

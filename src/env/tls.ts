@@ -1,7 +1,7 @@
 /** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
 import type { Bytes } from "../lib/bytes.ts";
 
-/** Whether a listener asks for a certificate, and whether it refuses a connection without one. */
+/** Whether a TLS listener asks clients for a certificate, and whether they must present one. */
 export type ClientAuth = "none" | "optional" | "required";
 
 /** An X.509 certificate. */
@@ -12,11 +12,11 @@ export interface Certificate {
   readonly hosts: readonly string[];
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** Whether a server may use the certificate. False for the certificate of a client. */
+  /** Whether the certificate may be used as a TLS server certificate. */
   readonly isForServers: boolean;
   /** Whether the certificate may be used as a TLS client certificate. */
   readonly isForClients: boolean;
-  /** Whether the certificate was issued for this host name, IP address or name of a member. */
+  /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */
   covers(name: string): boolean;
 }
 

@@ -39,8 +39,8 @@ export interface Workers {
 
 export interface WorkerThread {
   /**
-   * How many calls of `WorkerService.work` have finished, each normally a few ms long. If this stops growing while the
-   * worker has work, the thread or its disk hangs.
+   * The number of finished calls of `WorkerService.work`. A call normally takes a few ms. If the number stops growing while
+   * the worker has work, the thread or its disk hangs.
    */
   readonly slices: number;
   /** Sends a message. Plain data is copied, and a SharedArrayBuffer is shared. */

@@ -6,7 +6,10 @@ export const headersMax = 100;
 export const jsonBytesMax = 256 * 1024;
 /** The maximum body size for routes that need no login, in bytes. It fits a login with the longest name and password. */
 export const publicBodyBytesMax = 16 * 1024;
-/** Backpressure per connection: reading pauses at this many unparsed bytes, a streamed response at this many unsent. */
+/**
+ * A connection stops reading when this many received bytes wait to be parsed. A streamed response pauses when this many
+ * bytes wait to be sent.
+ */
 export const bufferedBytesMax = 64 * 1024;
 
 /**
@@ -14,7 +17,10 @@ export const bufferedBytesMax = 64 * 1024;
  * then restarts for every `progressBytesMin` bytes of the body.
  */
 export const receiveMsMax = 10_000;
-/** A client is disconnected unless it sends this many body bytes per `receiveMsMax`, or reads this many per `sendMsMax`. */
+/**
+ * The minimum transfer rate. A client must send this many bytes of a request body per `receiveMsMax`, and read this many
+ * bytes of a response per `sendMsMax`. A slower client is disconnected.
+ */
 export const progressBytesMin = 16 * 1024;
 /** How long a client may take to read `progressBytesMin` bytes of a response, in ms, once the TCP buffers are full. */
 export const sendMsMax = 60_000;
@@ -30,9 +36,12 @@ export const stopMsMax = 200;
 /** The interval, in ms, at which the listener closes connections that have timed out. */
 export const sweepEveryMs = 1_000;
 
-/** The time budget for HTTP parsing and encoding per event loop turn, in ms. Further work waits for the next turn. */
+/**
+ * The time budget for HTTP parsing and encoding per event loop turn, in ms. Each of the two queues in `TurnBudget` has its
+ * own budget. Further work waits for the next turn.
+ */
 export const turnMsMax = 2;
-/** Parsing at most this many bytes, such as typical request headers, uses the queue for short tasks in `TurnBudget`. */
+/** Parsing counts as a short task in `TurnBudget` if the input has at most this many bytes, as typical headers do. */
 export const shortStepBytesMax = 2048;
 /** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
 export const jsonPieceLength = 128 * 1024;
@@ -41,7 +50,7 @@ export const jsonPieceLength = 128 * 1024;
 export const callMsMax = 5_000;
 /**
  * The concurrency limit for each kind of work, as a fraction of the connection limit. The remaining connections stay free
- * for health checks. Every limit is at least 1, so backups run one at a time: each needs a thread and much disk space.
+ * for health checks. A fraction of 0 means one at a time. Backups have 0 because each needs a thread and much disk space.
  */
 export const connectionShares = {
   requests: 1 / 2,
@@ -50,7 +59,8 @@ export const connectionShares = {
   backups: 0,
 };
 /**
- * The fraction of `limits.clientBytes` that pending request bodies may use. It is low because each is copied a few times.
+ * The bodies of pending requests may use this fraction of `limits.clientBytes`. The fraction is low, because the server
+ * copies each body a few times.
  */
 export const bodyShareMax = 1 / 4;
 /** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
@@ -59,7 +69,7 @@ export const keepAliveEveryMs = 15_000;
 /** The default and the maximum of the query parameter `limit`, the number of rows in a list response. */
 export const listRowsDefault = 1_000;
 export const listRowsMax = 10_000;
-/** A list response takes no more rows once its keys and values total this many bytes. */
+/** The server stops adding rows to a list response once their keys and values total this many bytes. */
 export const listBytesMax = 1024 * 1024;
 
 /** The maximum number of internal KVClients that run HTTP requests. There is one per login and remote host. */

@@ -36,7 +36,8 @@ export class RequestAdmission {
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head);
     const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
-    // Guard against DNS rebinding. Authentication or TLS already stops it: the attacker has no password or certificate.
+    // Check the Host header to stop DNS rebinding. With authentication or TLS the check is not needed, because the attacker
+    // has no password or certificate.
     if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;

@@ -70,7 +70,10 @@ const principalOffset = 10;
 const userGenerationOffset = 14;
 const permissionRevisionOffset = 18;
 
-/** Writes the time and the author into an encoded command. The leader calls this before it proposes the command. */
+/**
+ * Writes `timeMs` and the requesting user (`author`) into an encoded command. The leader calls this before it proposes the
+ * command.
+ */
 export function writeHead(command: Bytes, timeMs: number, author: Author): void {
   writeNumber(command, timeOffset, 8, timeMs);
   writeNumber(command, principalOffset, 4, author.principal);

@@ -166,7 +166,7 @@ export function compactCommand(revision: number, timeMs: number): Bytes {
   return writer.take();
 }
 
-/** Returns an encoded command, outside of a session, that changes users or roles. */
+/** Returns an encoded command that changes users or roles. The command belongs to no session. */
 export function usersCommand(change: UserChange): Bytes {
   const writer = new ByteWriter();
   encodeCommand(writer, { type: "users", timeMs: 0, session: undefined, ...nobody, change });
@@ -188,8 +188,8 @@ export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
 }
 
 /**
- * Returns an encoded `ExpireCommand`. Pass the current time twice: as `timeMs` on the cluster's lease clock, and as
- * `upToMs` on its wall clock.
+ * Returns an encoded `ExpireCommand`. `timeMs` is the current time on the cluster's lease clock. `upToMs` is the current
+ * time on the cluster's wall clock.
  */
 export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
   const writer = new ByteWriter(48);

@@ -6,14 +6,14 @@ import type { Result } from "./result.ts";
 export type OnChange = (key: Bytes, value: Bytes | undefined, lifetime: Lifetime) => void;
 
 /**
- * Long commands measure their work in steps, to decide when to yield to the event loop. Visiting one key is one step, and so
- * is reading or writing this many bytes.
+ * Reading or writing this many bytes counts as one step of work, the same as visiting one key. Long commands count their
+ * steps to decide when to yield to the event loop.
  */
 export const stepBytes = 4096;
 
 /**
- * A long command that is being applied, over one or several turns of the event loop. The state stays as it is until
- * `finish`. A step looks at one key of the store.
+ * Applies a long-running command in steps, over one or several turns of the event loop. Each step looks at one key of the
+ * store. Only `finish` changes the replicated state.
  */
 export interface Execution {
   /** Runs one step. Returns whether that was the last one. */

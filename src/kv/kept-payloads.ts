@@ -6,7 +6,7 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly owner: Owner;
   /** The command's number in its session. */
   readonly sequence: number;
-  /** The log index of the command. */
+  /** The log index of the command that produced this payload. */
   readonly index: number;
   readonly bytes: number;
 }
@@ -38,7 +38,7 @@ export class KeptPayloads<Owner> {
     return this.#inOrder.first;
   }
 
-  /** Adds an entry at the end of the list. Its log index has to be higher than that of every other entry. */
+  /** Starts to track a payload. Its log index must be higher than that of every payload that is already tracked. */
   add(place: KeptPayload<Owner>): void {
     this.#inOrder.add(place);
     this.#bytes += place.bytes + keptPayloadOverheadBytes;

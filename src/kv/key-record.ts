@@ -90,7 +90,7 @@ class LifetimeCutter extends ByteReader {
   readonly #parts: Bytes[] = [];
   #partStart = 0;
 
-  /** Omits the bytes from `start` to the current offset from the result of `kept`. */
+  /** Cuts out the bytes between `start` and the current offset, so that `kept` does not return them. */
   cutFrom(start: number): void {
     this.#parts.push(this.source.subarray(this.#partStart, start));
     this.#partStart = this.offset;

@@ -6,10 +6,10 @@ import { KvraftError } from "../lib/error.ts";
  */
 export const supportedLevel: number = 4;
 
-/** From this level on the state has a history: events, and old values of the keys. */
+/** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
 
-/** From this level on the state has leases, and keys may have a lease or a time to live. */
+/** The feature level that adds leases, and lets a key have a lease or a time to live. */
 export const leaseLevel = 3;
 
 /** From this level on the state has users and roles. */

@@ -171,7 +171,7 @@ class PageWriter {
     return true;
   }
 
-  /** Copies a stored row into the page; false if it does not fit. Like `#found`, but allocation-free, to speed up scans. */
+  /** Copies `row` into the page, or returns false if it does not fit. Faster than `#found`, because it allocates nothing. */
   #copyRow(row: StoredRow): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {

@@ -21,7 +21,7 @@ import { decodeKeyRecord, type KeyRecord } from "./key-record.ts";
 import { visitedKeysMax } from "./state-limits.ts";
 
 export interface RangeRead {
-  /** What to return. `versions` are all versions of one key that are still kept, the newest first. */
+  /** What the read returns. With "versions", it returns all retained versions of one key, newest first. */
   readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
   /** Whether to begin with the last key of the range. */
   readonly isReverse: boolean;
@@ -33,8 +33,8 @@ export interface RangeRead {
   /** The maximum number of rows in all pages together; 0 for no limit. */
   readonly limit: number;
   /**
-   * The wanted maximum size of a page in bytes. It is capped at the server's maximum, and 0 selects that maximum. Only a
-   * page with a single record may be larger. A page may be small or empty although more pages follow.
+   * The size limit of a page, in bytes. If it is 0 or above the server's limit, the server uses its own. Only a page with a
+   * single record may exceed the limit. A page may be small or empty although more pages follow.
    */
   readonly bytesMax: number;
   /**
@@ -89,7 +89,7 @@ export function encodeRangeRead(writer: ByteWriter, read: RangeRead): void {
   for (const key of keys) writer.bytes(key);
 }
 
-/** Decodes a range-read. Keys are views of the reader's source. Throws DecodeError. */
+/** Decodes a `RangeRead`. Its keys share memory with `reader.source`. Throws DecodeError. */
 export function decodeRangeRead(reader: ByteReader): RangeRead {
   if (reader.remaining > rangeReadBytesMax)
     throw new DecodeError(`a read has ${reader.remaining} bytes, at most ${rangeReadBytesMax} are allowed`);

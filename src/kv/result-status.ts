@@ -103,7 +103,7 @@ export type DecidedStatus = { [Each in Status]: (typeof decided)[Each] extends t
 
 const numbers = new Map(statuses.map((status, number) => [status, number]));
 
-/** Returns the number of a status in messages and in stored results. */
+/** Returns the numeric code that represents `status` in messages and stored results. */
 export function statusNumber(status: Status): number {
   // Most results are OK. They need no look-up in the map.
   return status === "OK" ? 0 : numbers.get(status)!;
@@ -114,8 +114,8 @@ export function statusOf(number: number): Status | undefined {
 }
 
 /**
- * Whether a command with this status was applied, with success or with a failure. Such a result is final: resending the
- * command with a new sequence number would apply it twice.
+ * Whether this status means that the state machine ran the command, successfully or not. Such a result is final: resending
+ * the command with a new sequence number would apply it twice.
  */
 export function isDecided(status: Status): status is DecidedStatus {
   return decided[status];

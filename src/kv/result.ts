@@ -17,7 +17,7 @@ export interface Result {
   readonly payload: Bytes;
 }
 
-/** The result of a command that returns nothing beside its status. */
+/** Builds a result with an empty payload. */
 export function plainResult(status: Status, revision: number): Result {
   return { status, revision, payload: emptyBytes };
 }

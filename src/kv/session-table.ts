@@ -49,8 +49,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * This session's nodes in `SessionTable.#payloads`, which tracks the memory of results kept for retries. Allocated on
-   * first use, because most sessions have no result with a payload.
+   * This session's entries in `SessionTable.#payloads`, which tracks how much memory the results kept for retries take. The
+   * array is allocated on first use, because most sessions have no result with a payload.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -170,8 +170,8 @@ export class SessionTable {
   }
 
   /**
-   * Drops the payloads of these users' successful commands, so that retries get ErrResultGone. A failure keeps its payload,
-   * which holds no values: ErrResultGone would tell the client that the command has succeeded.
+   * Drops the result payloads of the given users' successful commands, so that retries get ErrResultGone. A failed command
+   * keeps its payload, because ErrResultGone would tell the client that it has succeeded. Such a payload holds no values.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;
@@ -299,13 +299,13 @@ function isExpired(session: Session, clockMs: number): boolean {
   return clockMs - session.activeMs > sessionLifeMs;
 }
 
-/** Returns the answer to a repeated command. */
+/** Returns the kept result of a command that the client has retried, or ErrResultGone if its payload was dropped. */
 function resultOf({ status, revision, payload }: KeptResult): Result {
   return payload === undefined ? plainResult("ErrResultGone", revision) : { status, revision, payload };
 }
 
 const sessionVersion = 2;
-/** In an encoded session, this value in a payload's length field means that the payload was dropped. */
+/** Stored in place of a result's payload size, to mark that the session has dropped the payload. See `encodeSession`. */
 const goneMark = 1;
 
 /**
@@ -363,7 +363,10 @@ function decodeSession(name: string, record: Bytes): Session {
   return session;
 }
 
-/** Decodes one stored result and appends it to `session.results`. A kept payload is also listed in `session.payloads`. */
+/**
+ * Decodes one stored result and appends it to `session.results`. If the result was stored with its payload, also adds an
+ * item to `session.payloads`.
+ */
 function decodeKeptResult(reader: ByteReader, session: Session, sequence: number): void {
   const status = statusOf(reader.u8());
   if (status === undefined) throw new DecodeError("a session has a result with an unknown status");

@@ -23,7 +23,7 @@ export const sessionNameBytesMax = 64;
  * without this limit a single timestamp near 2 ** 53 would make all later time arithmetic inexact.
  */
 export const commandTimeMsMax = 8_640_000_000_000_000;
-/** The largest `Result.payload` that a session keeps, in bytes. Retrying a command with a larger one gives ErrResultGone. */
+/** A session keeps a result's payload only up to this many bytes. If the payload is larger, a retry gets ErrResultGone. */
 export const keptPayloadBytesMax = 1024;
 /**
  * The memory limit for the result payloads that all sessions keep for retries, including `keptPayloadOverheadBytes` for
@@ -74,8 +74,8 @@ export const attachedBytesMax = 128 * 1024 * 1024;
 /** One command renews at most this many leases. That takes about 2 ms. */
 export const renewalsMax = 1024;
 /**
- * The maximum number of leases and keys that one `expire` command may process. The command can overshoot on the last lease
- * that it removes, because a lease and all its keys are always deleted together.
+ * The maximum number of leases and keys that one `expire` command may process. The keys of its last lease may exceed this
+ * limit, because a lease and all its keys are always deleted together.
  */
 export const expireCountMax = 4096;
 /** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */
@@ -90,7 +90,7 @@ export const userBytesMax = 1024 * 1024;
 export const userRolesMax = 32;
 /** The maximum number of permissions per role. It bounds the cost of changing a role, which rewrites the whole list. */
 export const rolePermissionsMax = 256;
-/** The maximum length of the start or end key of a permission's range, in bytes. It keeps permission checks fast. */
+/** The state keeps the ids of this many recent `kvraft auth reset` commands, so that a retry is not applied twice. */
 export const boundBytesMax = 1024;
-/** The ids of this many recent `kvraft auth reset` runs are stored, so that a retried reset is not applied twice. */
+/** The state machine remembers this many recent `kvraft auth reset` ids, so that it does not apply a reset twice. */
 export const resetsKept = 16;

@@ -47,7 +47,7 @@ import type { Users } from "./users/user-table.ts";
 /** The commands that can do enough work to block the event loop. They are applied in steps, through an `Execution`. */
 type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "expire" }>;
 
-/** A long command that is being applied. */
+/** A command that is being applied in steps, possibly over several turns of the event loop. */
 interface Running {
   readonly index: number;
   readonly data: Bytes;
@@ -75,9 +75,11 @@ export class StateMachine {
   #sessions = new SessionTable();
   #applied = 0;
   #hash = 0;
-  /** The command that is paused between two steps, if any. No other entry is applied until it finishes. */
+  /**
+   * A long command, such as a transaction, that has paused to free the event loop. No other entry is applied until it ends.
+   */
   #running: Running | undefined;
-  /** The work budget, in keys visited, that is left before a long command must pause: see `sliceSteps`. */
+  /** How many more keys a long-running command may visit before it must pause: see `sliceSteps`. */
   #stepsLeft = sliceSteps;
 
   /**
@@ -139,7 +141,7 @@ export class StateMachine {
     return this.#state.revision;
   }
 
-  /** The oldest revision that can be read. Only the command `compact` raises it. */
+  /** The oldest revision that can be read. The command `compact` raises it. */
   get compactRevision(): number {
     const { level, revision, compactRevision } = this.#state;
     return level < historyLevel ? revision : compactRevision;
@@ -160,7 +162,7 @@ export class StateMachine {
   }
 
   /**
-   * Returns the revision up to which to compact so that about `bytes` bytes of history remain. Never returns less than
+   * Returns a target revision for a compaction that leaves about `bytes` bytes of history. The result is at least
    * `compactRevision`.
    */
   revisionBeforeBytes(bytes: number): number {
@@ -308,14 +310,14 @@ export class StateMachine {
   }
 
   /**
-   * Reads one page of many keys, and writes it to `output`. Requires a revision from `compactRevision` to the present one,
-   * or 0 for the present state. When leases are listed, their remaining times are measured from `leaseMs` on the cluster's
-   * lease clock.
+   * Writes one page of a range read to `output`. The revision to read must lie between `compactRevision` and the current
+   * revision, or be 0 for the current state. `leaseMs` is the current time on the cluster's lease clock. It is used to
+   * compute the remaining time of each listed lease.
    */
   writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
     const { store, level, revision } = this.#state;
-    // At level 1, only the present state can be read. So hide the older versions that the store may still have.
+    // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.
     if (level < historyLevel) store.raiseHistoryFloor(revision);
     writePage(output, store, read, revision, limits);
   }
@@ -486,7 +488,7 @@ interface Meta {
   readonly level: number;
   readonly revision: number;
   readonly clockMs: number;
-  /** Wall time at `clockMs`, in ms since 1970. */
+  /** The wall time, in ms since 1970, at which the cluster's lease clock read `clockMs`. */
   readonly wallMs: number;
   readonly bornFloorMs: number;
   readonly hash: number;
@@ -526,8 +528,9 @@ export function encodeMeta(meta: Meta): Bytes {
 }
 
 /**
- * Returns the stored level, revision, clock and hash of the state, or those of an empty database. Throws LEVEL when the
- * level is above `supported`. The level is checked first, because a higher level may encode the later fields differently.
+ * Reads the state's feature level, revision, clock and hash. If none are stored, returns those of an empty database. Throws
+ * LEVEL if the level is above `supported`. Checks the level first, because a higher level may encode the later fields
+ * differently.
  */
 export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);

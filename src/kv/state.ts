@@ -23,11 +23,11 @@ export interface State {
    * and formats the log and the state may contain.
    */
   readonly supportedLevel: number;
-  /** The level of the state, which decides how commands are applied. It never falls. */
+  /** The cluster's current feature level, which decides how commands are applied. It never decreases. */
   level: number;
   /** The revision of the database. It grows by 1 with each command that changes a key. An empty database has revision 1. */
   revision: number;
-  /** The oldest revision that can be read. */
+  /** Records which keys each revision has changed. The recording starts at feature level 2. */
   compactRevision: number;
   /** The history of which keys each revision has changed. Recorded from feature level 2 on. */
   readonly events: EventLog;

@@ -40,9 +40,9 @@ export interface StoreIterator {
   key(): Bytes;
   isDeleted(): boolean;
   value(): Bytes;
-  /** The value and its metadata. Requires a key that is not deleted. */
+  /** Returns the current key's value and metadata. The iterator must not be on a deleted key. */
   record(): KeyRecord;
-  /** The current row without a copy. It is valid until the next call of the iterator or the next change of the store. */
+  /** Returns the current row without copying it. It is valid until the iterator is used again or the store changes. */
   row(): StoredRow;
   close(): void;
 }
@@ -55,6 +55,6 @@ export interface StoredRow extends Omit<KeyRecord, "value"> {
   readonly isDeleted: boolean;
   readonly valueStart: number;
   readonly valueEnd: number;
-  /** Compares the key with another one, as `compareBytes` does. */
+  /** Compares this row's key with `key`, as `compareBytes` does. */
   compareKey(key: Bytes): number;
 }

@@ -66,7 +66,7 @@ export class GroupCommit {
     return group.outcome.promise;
   }
 
-  /** Commits all pending groups synchronously. A failure rejects the group's promise, and is not thrown. */
+  /** Commits all pending groups of writes synchronously. If a commit fails, rejects its promise instead of throwing. */
   finish(): void {
     while (this.#groups.length > 0) {
       const group = this.#groups[0]!;

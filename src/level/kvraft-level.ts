@@ -25,7 +25,7 @@ type KeyOptions<Key> = Pick<Level.AbstractDelOptions<Key>, "keyEncoding">;
 type CacheOptions = Pick<ReadOptions, "fillCache">;
 type ScanOptions = CacheOptions & Pick<LevelIteratorOptions, "highWaterMarkBytes">;
 
-/** What abstract-level passes to a read. `valueEncoding` is "utf8", "buffer" or "view". */
+/** The options that abstract-level passes to the read methods. `valueEncoding` is "utf8", "buffer" or "view". */
 interface EncodedRead extends Level.AbstractReadOptions, CacheOptions {
   readonly valueEncoding?: unknown;
 }

@@ -101,7 +101,7 @@ export class LoggedStore {
     }
   }
 
-  /** Writes a batch that is already in the log to the memtable, which makes it visible to readers. */
+  /** Writes `batch` to the memtable, where readers can see it. The batch must already be in the log. */
   apply(batch: WriteBatch): void {
     try {
       if (batch.count > 0) this.store.write(batch);

@@ -57,7 +57,7 @@ export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
   const { compression, infoLog } = options;
   checkKinds(options);
   checkRange("writeBufferSize", options.writeBufferSize, writeBufferBytesMin, writeBufferBytesMax);
-  // Check these three here, because the store's error messages would use its internal option names.
+  // The store checks the next three options, too, but its error messages would call them by their internal names.
   checkRange("cacheSize", options.cacheSize, 0, 64 * 1024 ** 3);
   checkRange("blockSize", options.blockSize, 1024, 1024 ** 2);
   checkRange("maxFileSize", options.maxFileSize, 1024, 4 * 1024 ** 3);

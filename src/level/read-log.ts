@@ -8,15 +8,15 @@ export interface LogContent {
    * mentions this sequence number, but the write's own record was not found.
    */
   readonly payloads: Map<number, Bytes>;
-  /** The highest sequence number that any record reports as synced to disk. */
+  /** Each log record says up to which sequence number the log had been synced. This is the highest of those numbers. */
   readonly synced: number;
   /** The total size of the log files. */
   readonly bytes: number;
 }
 
 /**
- * Reads all writes with sequence numbers above `after`, even if some in between are missing. A write found in two files
- * is returned once: recovery copies the log, and a crash can leave both copies behind. Throws as `recordsOf` does.
+ * Reads all writes with sequence numbers above `after`, and does not stop at a gap in the numbers. A write found in two
+ * files is returned once: recovery copies the log, and a crash can leave both copies behind. Throws as `recordsOf` does.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };

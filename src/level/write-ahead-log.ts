@@ -4,7 +4,7 @@ import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
 import { type LogFile, logFileOf, writeRecord } from "./log-record.ts";
 
-/** A buffer is reused for the next write only up to this size, in bytes, so that a huge batch's memory gets freed. */
+/** A write buffer of more than this many bytes is not reused. This frees the memory of a huge batch. */
 export const keptBufferBytesMax = 4 * 1024 * 1024;
 
 interface OpenLogFile extends LogFile {

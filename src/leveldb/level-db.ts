@@ -47,7 +47,7 @@ import type { WriteBatch } from "./write-batch.ts";
 
 /** At most this many sealed (immutable) memtables may wait for the worker thread to flush them. */
 const sealedMax = 2;
-/** With `autoFlush`: number of written bytes after which the store checks whether to pause the writer. */
+/** With `autoFlush`, the store checks whether to pause the writer each time this many bytes have been written. */
 const pauseEveryBytes = 256 * 1024;
 const pauseMsMax = 4;
 /** The memtable's target size is the total size of the table files divided by this number, so it grows with the store. */
@@ -246,7 +246,7 @@ export class LevelDB {
    * reuse their memory.
    *
    * The write is only in memory until the next `seal` or `flush` makes it durable. `sequence` is the number of the
-   * write and must not be lower than that of the write before. Requires that no install is replacing the content (see
+   * write and must not be lower than that of the previous write. Do not call while a snapshot replaces the store's data (see
    * `Install.finish`). With `autoFlush` the call may wait for the worker. If it throws the worker's error, the write is
    * in memory but will not become durable.
    */
@@ -347,8 +347,8 @@ export class LevelDB {
   }
 
   /**
-   * Makes all writes so far durable before it returns, together with `applied` (see `seal`). Blocks the thread.
-   * Requires what `seal` requires, except `canSeal`, and throws as `seal` and `flushSealed` do.
+   * Blocks the thread until all earlier writes and `applied` (see `seal`) are durable. Has the same preconditions as `seal`,
+   * except that `canSeal` may be false. Throws the same errors as `seal` and `flushSealed`.
    */
   flush(applied: Applied): void {
     this.#checkWritable();
@@ -373,7 +373,7 @@ export class LevelDB {
     this.#upkeep.finishCompactions();
   }
 
-  /** Starts `compactRange` in the background and returns at once. Writes that are not sealed yet are left out. */
+  /** Starts `compactRange` in the background and returns at once. It leaves out the writes in the active memtable. */
   beginCompactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
     if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
@@ -499,7 +499,7 @@ export class LevelDB {
     for (const reader of [...this.#readers]) reader.close();
     for (const view of this.#views) view.release();
     this.#views.clear();
-    // A worker that does not stop may still change the folder, so the folder stays locked while this process lives.
+    // Unlock only if the worker has stopped. Otherwise it may still write, so keep the lock until process exit.
     if (this.#upkeep.close()) this.#lock.release();
   }
 

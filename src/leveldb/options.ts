@@ -37,8 +37,8 @@ export interface LevelDBOptions {
    */
   readonly memtableBytesMax?: number | undefined;
   /**
-   * A lower flush threshold for the memtable, in bytes, which saves memory while the store is small. The threshold grows
-   * with the store, up to `memtableBytesMax`, and is ignored while an earlier flush is running. Default: `memtableBytesMax`.
+   * While the store is small, the memtable counts as full at this many bytes, which saves memory. This threshold grows with
+   * the store, up to `memtableBytesMax`. It is ignored while a flush is running. Default: `memtableBytesMax`.
    */
   readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
@@ -80,13 +80,13 @@ export interface LevelDBOptions {
    * leftover files are removed.
    */
   readonly checkLog?: (sequence: number) => void;
-  /** Called each time a sealed memtable has become durable, after `applied` has changed. */
+  /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */
   readonly flushed?: () => void;
   /** Called with each message for the operator. A message is one line. */
   readonly report?: (line: string) => void;
   /**
-   * Called once when the worker thread has failed. After that no write becomes durable, and `seal` and `flush` throw
-   * this error.
+   * Called once with the error when the worker thread fails. After that no write becomes durable, and `seal` and `flush`
+   * throw the same error.
    */
   readonly failed?: (error: KvraftError) => void;
 }
@@ -137,7 +137,7 @@ export class Snapshot {
   }
 }
 
-/** Returns the view of the snapshot that `options` names; undefined if it names none. */
+/** Returns the `View` of `options.snapshot`, or undefined if no snapshot is given. */
 export function viewOf(options: ReadOptions | undefined): View | undefined {
   const view = options?.snapshot?.view;
   assert(view === undefined || !view.isReleased, "a snapshot is read before it is released");

@@ -45,7 +45,10 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   readonly isTombstone: boolean;
   /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
   readonly isComplete: boolean;
-  /** The sequence number of the earliest put that `count` includes; 0 for a tombstone. */
+  /**
+   * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, the key may be older:
+   * this is then only the earliest put that `count` includes.
+   */
   readonly created: number;
   /**
    * Number of versions since `created`, including this one. Puts with the same sequence number are one version. 0 for a
@@ -64,7 +67,7 @@ export interface Life {
   readonly isComplete: boolean;
 }
 
-/** A writable `Life`. Scans let `readLife` refill one such object instead of allocating one per key. */
+/** A key's creation and version count, as a reusable object. Scans refill it with `readLife` to avoid allocations. */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
 const recordFormat = 1;

@@ -19,7 +19,7 @@ export interface DroppedRows {
 }
 
 export interface Retention {
-  /** The key range whose old versions are kept, so that it can be read at any sequence number from the history floor on. */
+  /** The store keeps old versions of these keys. They can be read at any sequence number at or above the history floor. */
   readonly versioned?: VersionedRange | undefined;
   readonly dropped?: DroppedRows | undefined;
 }

@@ -11,8 +11,8 @@ import { isRepairName, RepairFiles } from "./repair/repair-files.ts";
 import { createStore, removeStore, type StoreEnv, storeExists, takeLock } from "./run/run-folder.ts";
 
 /**
- * Locks the folder, creates and checks the store as the options say, and calls `open`. Releases the lock if anything
- * throws. `LevelDB.open` lists the errors.
+ * Locks the folder, and calls `open` with the lock. Before that call, it creates or checks the store if `options` ask for
+ * it. Releases the lock if anything throws. `LevelDB.open` lists the errors.
  */
 export function openFolder<Store>(
   env: StoreEnv,
@@ -66,7 +66,7 @@ export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?:
   env.disk.remove(lockPath(folder));
 }
 
-/** Reads all rows of the store, and throws the first problem. */
+/** Reads and verifies all rows of the store. Throws a KvraftError for the first problem that it finds. */
 function checkEverything(env: StoreEnv, folder: string): void {
   const [finding] = findingsOf(env, folder);
   if (finding === undefined) return;

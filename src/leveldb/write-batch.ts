@@ -28,7 +28,7 @@ export class WriteBatch {
   readonly #writer = new ByteWriter();
   #count = 0;
 
-  /** Rebuilds a batch from bytes that `encoded()` returned, and copies them. Throws DecodeError if they are malformed. */
+  /** Rebuilds a batch from the result of `encoded()`. The batch copies `bytes`. Throws DecodeError if they are malformed. */
   static decode(bytes: Bytes): WriteBatch {
     const batch = new WriteBatch();
     readOperations(bytes, batch);

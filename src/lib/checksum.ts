@@ -37,7 +37,7 @@ const table = new Int32Array(256).map((_, byte) => {
   return rest;
 });
 
-/** Calculates the same checksum as `crc32` in JavaScript. */
+/** A pure JavaScript implementation of `crc32`. Both return the same checksum. */
 export function portableCrc32(bytes: Bytes, seed: number, start = 0, end = bytes.length): number {
   let rest = ~seed;
   for (let at = start; at < end; at++) rest = (rest >>> 8) ^ table[(rest ^ bytes[at]!) & 0xff]!;

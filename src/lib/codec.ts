@@ -314,7 +314,7 @@ export class ByteReader {
     return hexSlice.call(this.source as Buffer, at, at + 8);
   }
 
-  /** Returns all remaining bytes, up to `limit`, as a view. */
+  /** Reads all remaining bytes, and returns them without copying. */
   rest(): Bytes {
     return this.raw(this.remaining);
   }

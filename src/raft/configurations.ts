@@ -52,7 +52,7 @@ export class Configurations {
     while (this.#stack[this.#stack.length - 1]!.index >= from) this.#stack.pop();
   }
 
-  /** Call when the commit index reaches `index`. Returns true if that committed a new configuration. */
+  /** Called when the commit index reaches `index`. Returns true if this commits a new configuration. */
   commitTo(index: Index): boolean {
     if (this.#stack.length === 1) return false;
     let settled = 0;

@@ -2,7 +2,7 @@ import { assert } from "../lib/assert.ts";
 import type { Chance } from "./types.ts";
 
 /**
- * The longest delay before a follower starts an election once it knows that the leader's process has exited. The delay is
+ * When a follower learns that the leader's process has exited, it starts an election within this many ticks. The delay is
  * random, to avoid split votes.
  */
 const leaderGoneTicksMax = 4;

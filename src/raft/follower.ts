@@ -39,8 +39,8 @@ export class Follower {
    */
   appendEntries(message: AppendEntries): Answer {
     const { prev, term } = message;
-    // The entry `prev` was compacted out of this log, so its term cannot be compared. Accept up to this node's commit
-    // index: committed entries are the same in all logs (paper 5.4.3).
+    // If the entry `prev` was compacted out of this log, its term cannot be compared. Reply that the logs match up to this
+    // node's commit index, because committed entries are the same in all logs (paper 5.4.3).
     if (prev.index < this.#log.firstIndex - 1) return acceptance(this.#log.commit, term);
     if (!this.#log.has(message.prev))
       return { accepted: false, index: prev.index, hint: this.#log.lastAgreement(prev) };

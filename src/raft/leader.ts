@@ -55,7 +55,7 @@ export class Leader {
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
-  /** Construct this before appending the new term's no-op entry: the next free log index is recorded as the term's first. */
+  /** Records the next free log index as the first of the new term. So call it before appending the term's no-op entry. */
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#firstIndex = options.log.lastIndex + 1;
@@ -129,7 +129,7 @@ export class Leader {
   flush(isWriting: boolean): void {
     for (const [id, progress] of this.#progress)
       if (!isWriting || progress.inFlightCount === 0) this.#sendAppendEntries(id, progress);
-    // A membership change may have turned the heartbeat replies received so far into a quorum, so check again.
+    // Check the pending reads again. After a membership change, the heartbeat replies received so far may form a quorum.
     this.#confirmReads();
     this.#beginReadRound();
     this.#continueTransfer();

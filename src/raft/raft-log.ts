@@ -11,7 +11,9 @@ import type { Entry, EntryId, Index, LogView, Term } from "./types.ts";
  */
 export class RaftLog {
   readonly #disk: LogView;
-  /** The newest entries, kept in memory, from index `#offset` on. Reads ignore what the disk has from that index on. */
+  /**
+   * The newest entries, kept in memory. They begin at index `#offset`. Reads ignore entries on disk at or after `#offset`.
+   */
   #front: Entry[] = [];
   #offset: Index;
   /** The index of the first entry that has not been handed to a disk write yet. */
@@ -121,7 +123,7 @@ export class RaftLog {
     return entries;
   }
 
-  /** Appends an entry. Its index must be the next one. */
+  /** Appends an entry. Its index must be `lastIndex + 1`. */
   push(entry: Entry): void {
     assert(entry.index === this.lastIndex + 1, "a leader appends at the end of its log");
     this.#front.push(entry);

@@ -210,7 +210,7 @@ export class Raft {
 
   // ---- Output: messages to send, writes to store, entries to apply, and status ----
 
-  /** Returns the messages to send now. Call it during a write too, so that a slow disk does not stop the heartbeats. */
+  /** Returns the messages to send now. Call it even while a log write runs, so that a slow disk cannot stop heartbeats. */
   takeMessages(): readonly Message[] {
     this.#leadership?.flush(this.#write.current !== undefined);
     return this.#outbox.takeReady();
@@ -505,7 +505,7 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // Ignore a pre-vote granted in an earlier campaign. Grants for the current one carry the next term: see `#adoptTerm`.
+    // Ignore a granted pre-vote: it is from an earlier campaign. `#adoptTerm` counts those of the current campaign.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -581,7 +581,7 @@ export class Raft {
     return { from: this.#options.id, to, term: this.#term };
   }
 
-  /** Sends `message` once the current term, vote and log are on disk. Required for votes and acceptances (thesis 3.8). */
+  /** Sends `message` once the term, vote and log are on disk. Replies that vote or accept entries need this (thesis 3.8). */
   #reply(message: Message): void {
     const { current, nextId } = this.#write;
     if (this.#hardStateChanged || this.#log.hasUnwritten) this.#outbox.hold(nextId, message);

@@ -122,7 +122,7 @@ export function findMagic(bytes: Bytes, from: number): number {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).indexOf(magic, from);
 }
 
-/** Describes, for an error message, what was found in place of a header. */
+/** Describes the bytes that were found where a header was expected. Used in error messages. */
 export function describeBytes(bytes: Bytes): string {
   return bytes.length === 0 ? "the end of the file" : `the bytes ${toHex(bytes.subarray(0, 8))}`;
 }

@@ -188,8 +188,8 @@ class Check {
       (error) => {
         const hasBegun = current.map.segments.includes(segment);
         current = new LogScan(this.#disk, this.#seed);
-        // If the scan failed before the first batch, the segment's header contradicts the earlier segments. Its batches may
-        // still be valid, so check them again with the fresh scan.
+        // If the scan failed before the first batch, the segment's header contradicts the earlier segments. The batches may
+        // still be valid, so check them with a new `LogScan`, which knows no earlier segments.
         if (!hasBegun) current = this.#segment(current, segment, next);
         else if (error instanceof LogError) {
           const numberMin =

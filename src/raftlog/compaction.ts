@@ -9,7 +9,7 @@ export interface Keep {
   readonly upTo: Index;
   /** How many of the newest entries to keep, so that a lagging follower needs no snapshot. Capped by `tailBytes`. */
   readonly tailEntries: number;
-  /** A size cap for `tailEntries`: fewer entries are enough if they already occupy this many bytes on disk. */
+  /** Compaction may keep fewer than `tailEntries` entries if the kept ones take at least this many bytes on disk. */
   readonly tailBytes: number;
 }
 

@@ -32,8 +32,8 @@ export class LogMap {
   }
 
   /**
-   * The number of distinct terms from entry `firstIndex` - 1 on. The map's memory use grows with this number and with the
-   * number of segments.
+   * The number of distinct terms in the log, including the term of the entry just before `firstIndex`. The memory use of
+   * this `LogMap` grows with this number and with the number of segments.
    */
   get termChanges(): number {
     return this.#terms.size;

@@ -34,9 +34,9 @@ export interface LogOptions {
    */
   readonly openSegmentsMax: number;
   /**
-   * The sequence number of a write that the log is known to have reached, or 0 to skip the check. Opening fails if the log
-   * ends earlier, because it must have been restored from an old copy or have lost its newest files. The number is kept
-   * outside the log, in the file `admitted`.
+   * The number of a batch that is known to have been synced, or 0 to skip the check. Opening fails if the log ends before
+   * this batch: such a log was restored from an old copy, or has lost its newest files. The number is kept outside the log,
+   * in the file `admitted`.
    */
   readonly batchMin: number;
   /**

@@ -36,7 +36,7 @@ export interface BatchPlace {
 
 export type BatchDone = (error: Error | undefined, place: BatchPlace | undefined) => void;
 
-/** The encoding buffer is not reused after a batch larger than this, so that one large value does not pin memory. */
+/** After a batch of more than this many bytes, the writer drops its buffer, so that one large value does not pin memory. */
 const writerBytesMax = 1024 * 1024;
 const writerBytes = 64 * 1024;
 
@@ -54,7 +54,10 @@ export class LogWriter {
   readonly #options: LogOptions;
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
-  /** The sequence number and header checksum of the latest batch, durable or not. The next batch's header builds on both. */
+  /**
+   * The number and the header checksum of the latest batch, which may not be durable yet. The next batch's header normally
+   * contains `#number` + 1 and `#link`.
+   */
   #number = 0;
   #link = 0;
   #writer = new ByteWriter(writerBytes);

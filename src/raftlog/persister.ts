@@ -39,7 +39,10 @@ type Done = (error?: Error) => void;
 /** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
 interface Save extends SavedState {
   readonly done: Done;
-  /** The batches of this save that are already synced. Each lies at `place`, and ends just before `entries[entriesEnd]`. */
+  /**
+   * The batches that are already synced. `place` is a batch's position on disk. `entriesEnd` is the position in `entries`
+   * just after the batch's last entry.
+   */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
@@ -316,8 +319,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. The segment must stay while a save overwrites any of its entries,
-   * because the log must not begin after the index at which that save starts.
+   * Returns whether `compact` may drop the oldest segment. The segment must stay while `save` is overwriting any of its
+   * entries. Otherwise the log would begin after the first entry that is being saved.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;

@@ -53,8 +53,8 @@ export interface ClusterTimeOptions {
 interface Voter {
   heardAtMs: number;
   /**
-   * The last time that the voter has sent from its wall clock (`wallMs`, in ms since 1970), and when this message
-   * arrived (`wallAtMs`). `wallMs` is undefined before such a message.
+   * `wallMs` is the voter's latest reported wall clock reading, in ms since 1970, or undefined if it has reported none.
+   * `wallAtMs` is when that report arrived.
    */
   wallMs: number | undefined;
   wallAtMs: number;
@@ -83,14 +83,14 @@ export class ClusterTime {
   /** The monotonic time, in ms, before which the lease clock will not pause. A cached result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
-   * Used to pause the lease clock when entries stall. `#progressAtMs` is the last time (monotonic, in ms) at which the
-   * applied index had advanced or nothing was left to apply. `#applied` is the applied index at the last `check`.
+   * `#progressAtMs` is the last time (monotonic, in ms) at which the applied index had advanced or nothing was left to
+   * apply. The lease clock pauses when that time is too long ago. `#applied` is the applied index at the last `check`.
    */
   #progressAtMs = 0;
   #applied = 0;
   /**
-   * The highest lease clock reading seen in a heartbeat, sent or received. If this node becomes the leader, it resumes the
-   * clock no earlier than this. `#toldTerm` and `#toldAtMs` are that heartbeat's term and local monotonic time.
+   * The highest lease time, in ms, in a heartbeat that this node has sent or received. A new leader resumes the lease clock
+   * from at least this value. `#toldTerm` and `#toldAtMs` are that heartbeat's term and local monotonic time.
    */
   #toldMs = 0;
   #toldAtMs = 0;
@@ -210,8 +210,8 @@ export class ClusterTime {
   }
 
   /**
-   * Called several times a second; acts only on the leader. Tracks whether entries get applied. Proposes a `clock`
-   * command when the log has been idle for long, or when the cluster's wall time has drifted.
+   * On the leader, records whether applying entries makes progress. Also proposes a `clock` command if the log has been idle
+   * for a long time, or if the cluster's wall time has drifted. Called several times a second.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -291,8 +291,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // Update the lease clock before recording this reply. If the leader had lost its quorum until now, the clock must skip
-    // that period, and the new reply would hide it.
+    // Update the lease clock before recording this reply. The clock must not count time in which the leader had no quorum,
+    // and once the reply is recorded, that gap can no longer be detected.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -316,8 +316,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the median, over the voters, of wall clock minus lease clock. Returns `#offsetMs` unchanged until a quorum
-   * has reported its wall clocks.
+   * Computes each voter's offset (its wall clock minus the lease clock), and returns the median. Returns the current
+   * `#offsetMs` until a quorum of voters have reported their wall clocks.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

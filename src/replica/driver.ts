@@ -82,8 +82,8 @@ const applyTurnMs = 4;
  */
 const saveSliceSessions = 512;
 /**
- * The most bytes of entries applied at once while client sessions are being saved for a memtable flush. Each entry may
- * change another session, so the limit is low to let the saving catch up.
+ * While client sessions are being saved for a memtable flush, the driver applies at most this many bytes of entries at
+ * once. The limit is low so that the saving can finish: each applied entry may change one more session.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -146,19 +146,22 @@ export class Driver {
   #sealedIndex: number;
   /** Whether `sealUpTo` has requested a memtable flush that has not started yet. */
   #isSealAsked = false;
-  /** Bytes of the applied entries whose effects are only in the present memtable. */
+  /** The total size in bytes of the entries that were applied to the current memtable. */
   #unsealedBytes = 0;
   /** Bytes of entries that were applied since the last tick of the driver's timer. */
   #pressedBytes = 0;
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * Used to detect a stalled store. `#hasWaited`: the store has blocked applying since the last tick. `#workerSlices`:
-   * the progress counter of its background worker at that tick.
+   * These two fields detect a stalled store. `#hasWaited` is true if committed entries had to wait for the store since the
+   * last tick. `#workerSlices` is the progress counter of the store's background worker at the last tick.
    */
   #hasWaited = false;
   #workerSlices = 0;
-  /** The current interval for measuring the write rate: the ticks since it began, and the applied index when it began. */
+  /**
+   * The driver measures the write rate in intervals. `#writeRateTicks` counts the ticks of the current interval, and
+   * `#writeRateIndex` is the applied index at its start.
+   */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
 
@@ -201,8 +204,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a command. A refused proposal schedules no run of the driver, so callers can retry on every run without causing
-   * a busy loop.
+   * Proposes a command, and schedules a run of the driver only if Raft accepts the command. So a caller can retry a refused
+   * command on every run without causing a busy loop.
    */
   start(command: Bytes): StartResult {
     const result = this.#raft.start(command);
@@ -376,7 +379,7 @@ export class Driver {
    * still makes progress is not stalled.
    */
   #checkStore(): void {
-    // Two late ticks can run back to back, with no attempt to apply entries in between. Skip the check then.
+    // Skip the check if the driver has not tried to apply entries since the last tick, as when late ticks run back to back.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -403,7 +406,7 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Every `writeRateTicks` ticks, reports to the store whether it is nearly idle, so that it can merge more files. */
+  /** Every `writeRateTicks` ticks, tells the store whether writes are rare. If they are, the store merges more files. */
   #reportWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
@@ -413,8 +416,8 @@ export class Driver {
   }
 
   /**
-   * Saves up to `sessionsMax` changed client sessions, and returns false if more remain. Otherwise starts a memtable
-   * flush and returns true. Sessions come first because the flush must hold all effects of the applied entries.
+   * Saves the changed client sessions to the store, and then starts a memtable flush. In this order, the flush holds all
+   * effects of the applied entries. Saves at most `sessionsMax` sessions: if more remain, returns false without a flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#options.machine.save(sessionsMax)) return false;

@@ -5,20 +5,20 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
 
-/** The most leases and keys that one `expire` command processes while expiry keeps up. That takes about a millisecond. */
+/** Without a backlog, one `expire` command processes at most this many leases and keys. That takes about a millisecond. */
 const usualCount = 256;
 /**
- * The rate at which a backlog of expired leases and keys is deleted, per ms. Each `expire` command is sized by the time
- * since the previous one, so slow commits do not lower the rate.
+ * How many expired leases and keys the leader deletes per ms while it has a backlog. The size of an `expire` command grows
+ * with the time since the previous one, so slow commits do not lower this rate.
  */
 const backlogCountPerMs = 80;
 /**
- * Controls how expiry speeds up when keys expire faster than they are deleted. Once deletion has fallen a further 2 *
- * `delayStepMs` behind, `expire` commands get their maximum size. Each additional `delayStepMs` allows one more command in
- * flight, which also slows down the clients' writes.
+ * If keys expire faster than the leader deletes them, the delay between expiry and deletion grows. Once the delay has grown
+ * by twice this many ms, the leader proposes `expire` commands of the maximum size. Each further step of this many ms
+ * allows one more such command in flight, which also slows down the clients' writes.
  */
 const delayStepMs = 1_000;
-/** The most `expire` commands of maximum size in flight. A client's write queued behind this many waits about 250 ms. */
+/** At most this many full-size `expire` commands are in flight. Together they delay a client's write by about 250 ms. */
 const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
@@ -41,8 +41,9 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * The smallest lag of deletion behind the deadlines, in ms, since the current backlog began. Expiry speeds up only when
-   * the lag grows beyond this baseline, so a long but shrinking lag after an outage does not slow clients down.
+   * The smallest delay since the current backlog began, in ms. The delay says how long the oldest expired lease or key has
+   * waited for its deletion. The leader deletes faster only when the delay grows beyond this value, so a long but shrinking
+   * delay after an outage does not slow clients down.
    */
   #leastDelayMs = 0;
 
@@ -87,8 +88,8 @@ export class Expiry {
   }
 
   /**
-   * Called for each applied command. If it is a pending `expire` command, reads from its result whether a backlog
-   * remains.
+   * Called for each applied command. If it is an `expire` command that this node has proposed, its result says whether more
+   * is left to expire.
    */
   applied(index: number, result: Result): void {
     if (this.#pending.length === 0 || index < this.#pending[0]!) return;

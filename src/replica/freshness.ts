@@ -32,8 +32,9 @@ export class Freshness {
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The oldest heartbeat whose commit index is not applied yet. Once `commit` is applied, the data counts as up to date as
-   * of `atMs`. That is the heartbeat's arrival time, or the last tick if this process had just been suspended.
+   * The oldest heartbeat whose commit index is not applied yet. Once this node has applied `commit`, its data counts as up
+   * to date at the time `atMs`, when the heartbeat arrived. If this process was just suspended, the heartbeat may be old, so
+   * `atMs` is the time of the last tick instead.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -63,15 +64,14 @@ export class Freshness {
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // If an earlier heartbeat still waits for its commit index to be applied, keep it: this node reaches that index
-    // first.
+    // Track this heartbeat only if no earlier one is tracked. This node will apply the earlier one's commit index first.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * When this leader last had replies from a quorum. If the process was just suspended, the replies may be old, so the
-   * time before the suspension is used.
+   * The time at which this leader last had replies from a quorum. If the process was just suspended, those replies may be
+   * old, so the result is no later than the start of the suspension.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -24,15 +24,15 @@ export interface ClusterLevelOptions {
 }
 
 /**
- * The level of the cluster, which decides which commands may be in the log (kv/DESIGN.md). The leader raises the level
- * by one when every member, learners included, is connected and supports the next level. The setting `levelMax` can
- * prevent this.
+ * Tracks the cluster's feature level, which decides what commands the log may contain (kv/DESIGN.md). The leader raises the
+ * level by one when every member, learners included, is connected and supports the next level. It does not raise the level
+ * above the setting `levelMax`.
  */
 export class ClusterLevel {
   readonly #options: ClusterLevelOptions;
   /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
-  /** The feature level that was last logged, or the one found at startup. Used to log each rise once. */
+  /** The feature level last reported in the server's log (at first, the level at startup). Avoids duplicate messages. */
   #told: number;
 
   constructor(options: ClusterLevelOptions) {
@@ -41,8 +41,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The cluster's feature level, including a rise that this node has proposed but not applied yet. Valid only on a leader
-   * that has applied all entries of earlier terms: elsewhere, an unapplied entry might hold another leader's rise.
+   * The cluster's feature level, or a higher one that this node has proposed but not applied yet. Valid only on a leader
+   * that has applied all entries of earlier terms, because those entries may also raise the level.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -96,7 +96,7 @@ export class ClusterLevel {
   }
 }
 
-/** Why the level of the cluster cannot rise. */
+/** A reason why the cluster's feature level cannot rise. */
 interface Obstacle {
   readonly text: string;
   /** True if an operator must act, for example upgrade a member, before the feature level can rise. */

@@ -20,7 +20,7 @@ export interface LogCompactionOptions {
   readonly isShortOfSpace?: () => boolean;
 }
 
-/** Ticks between two checks for log files that can be deleted. When there are several, one is deleted per tick. */
+/** The number of ticks between two checks for obsolete log files. If a check finds several, one file is deleted per tick. */
 const lookEveryTicks = 20;
 
 /**

@@ -8,7 +8,7 @@ import type { Driver } from "./driver.ts";
 
 export interface QuotaOptions {
   readonly clock: Clock;
-  /** Do not cache these limits: `quotaBytes` may change while the server runs. */
+  /** The server's limits. Read them at each use, because `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: LevelDB;
   readonly persister: Pick<Persister, "bytes">;
@@ -19,8 +19,8 @@ export interface QuotaOptions {
 /** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
 const freeEveryMs = 1_000;
 /**
- * Old revisions are discarded to free space only after the disk quota has been exceeded for this many ms. The delay keeps a
- * brief spike in disk usage, as during a flush or merge, from discarding them.
+ * The leader discards old revisions to free space only after disk usage has stayed over the quota for this many ms. So they
+ * survive a brief spike in disk usage, such as during a flush or merge.
  */
 const staysExceededMs = 2_000;
 /** A node over its disk quota runs full compactions of its store, but spends at most this fraction of its time on them. */
@@ -43,7 +43,8 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The store's `historyFloor` when the last full compaction was scheduled. The next one waits until the floor is higher.
+   * The store's `historyFloor` when the last full compaction was scheduled. No further full compaction is scheduled until
+   * `historyFloor` rises above this value.
    */
   #mergedFloor = 0;
   /**
@@ -51,7 +52,7 @@ export class Quota {
    * `historyFloor`, without which the compaction could not drop the discarded revisions.
    */
   #mergeIndex: number | undefined;
-  /** The earliest time for the next full compaction (monotonic clock, in ms). A longer compaction causes a longer pause. */
+  /** The earliest time for the next full compaction (monotonic ms). The longer the last one took, the longer the wait. */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
@@ -116,8 +117,8 @@ export class Quota {
 }
 
 /**
- * Returns the safety margin below the disk quota, in bytes. Within this margin, the node deletes old log entries early, to
- * avoid having to refuse writes. The margin is capped, because without those entries a lagging follower needs a full
+ * Returns a safety margin in bytes. When disk usage comes this close to the quota, the node deletes old log entries early,
+ * so that it need not refuse writes. The margin is kept small, because a follower that lacks those entries then needs a full
  * snapshot.
  */
 function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {

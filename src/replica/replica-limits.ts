@@ -21,5 +21,5 @@ export const membersMax = 64;
 export const snapshotPieceBytes = 256 * 1024;
 /** A snapshot download pauses when this many received pieces are waiting for the store to write them. */
 export const snapshotPiecesAheadMax = 4;
-/** While the store is small, its memtable is flushed at this size in bytes, to save memory. Larger stores flush later. */
+/** A small store flushes its memtable at this many bytes, to save memory. Larger stores use larger memtables. */
 export const memtableBytesMin = 8 * 1024 * 1024;

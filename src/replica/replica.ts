@@ -57,12 +57,11 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message to a process on a connection that the process has dialled. Returns false when that is not possible.
-   * The replica needs this for two kinds of nodes that it cannot dial:
+   * Sends a message to a peer's process over an incoming connection. Returns false when that is not possible. The replica
+   * needs this for two kinds of nodes that it cannot dial:
    *
-   * - A leader that it does not know yet. The address comes with the configuration.
-   * - A member that has moved. Its new address enters the list of members only with a committed entry, and that may need
-   *   the votes of this very member.
+   * - A leader whose address is unknown, because the configuration entry that lists it has not arrived yet.
+   * - A member that has moved. Its new address must be committed first, and that may need this member's own vote.
    */
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
@@ -73,9 +72,7 @@ export interface AcceptedConnections extends AcceptedPeers {
    * Returns the `host:port` at which clients can reach a process. The process announced it when it dialled this node.
    */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /**
-   * Returns the highest feature level that the process supports, or undefined when the process has not dialled this node.
-   */
+  /** Returns the highest feature level that a peer's process supports. Undefined if it has not dialled this node. */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
 }
 
@@ -191,7 +188,7 @@ export class Replica {
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
-  /** `host:port` of the node that leads as far as this node knows, or empty. */
+  /** The leader's `host:port`, or empty if this node knows no leader. A removed node falls back to a voter's address. */
   get leaderAddress(): string {
     const { leader } = this.raft;
     if (leader !== undefined || !this.#isRemoved) return this.members.addressOf(leader);
@@ -290,7 +287,7 @@ export class Replica {
     return this.peers.close();
   }
 
-  /** Stops everything that writes to the store or the log, and the search for members. */
+  /** Stops the search for members, and stops everything that writes to the store or the log. */
   #halt(): void {
     this.driver.stop();
     this.#snapshotFetch.stop();

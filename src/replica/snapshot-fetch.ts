@@ -56,8 +56,8 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A snapshot download may switch to a new leader once the current sender has been silent for this many times its slowest
- * response time so far. Example: 12 s if its slowest reply took 3 s. Does not apply after a failed request.
+ * Gives a slow snapshot sender more time before the download switches to a new leader. This node waits at least the sender's
+ * slowest response time multiplied by this factor, unless the last request to the sender has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -208,7 +208,7 @@ class Transfer {
     }
   }
 
-  /** Receives all pieces. Resolves with the reason when that failed, else with undefined. */
+  /** Receives all pieces of the snapshot. Resolves with undefined on success, or with the reason for the failure. */
   async #receive(head: SnapshotHead): Promise<string | undefined> {
     for (let number = 0; ; number++) {
       const piece = await this.#piece(head.token, number);

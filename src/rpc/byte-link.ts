@@ -224,8 +224,8 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Normally `flush` reports the memory use to `#held`. While the socket is blocked, `flush` does nothing, so report
-    // here.
+    // Report this connection's memory use now if the socket is blocked. Normally `flush` reports it, but `flush` does
+    // nothing on a blocked socket.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -342,7 +342,7 @@ export class ByteLink implements SocketHandler {
     return turns === undefined || (!this.#isOccupied && !turns.hasWaiting && turns.hasTimeLeft());
   }
 
-  /** Whether received input is postponed: to a later turn of the event loop, or until earlier requests are answered. */
+  /** Whether received input waits to be processed, either in a later event loop turn or after earlier requests finish. */
   get isInputWaiting(): boolean {
     return this.#isQueued || this.#isHeldBack;
   }
@@ -410,7 +410,7 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // Apply backpressure only while open. A closing connection answers no more requests, so reading might never resume.
+    // Hold input back only on an open connection. A closing one answers no more requests, so reading might never resume.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
@@ -469,7 +469,7 @@ export class ByteLink implements SocketHandler {
    */
   ended(): void {
     this.#isPeerEnded = true;
-    // Handle the EOF only after all buffered input. `readMore` calls `ended` again at that point.
+    // Postpone the EOF while input is still buffered. `readMore` calls `ended` again when it has processed that input.
     if (!this.isOpen || this.isInputWaiting) return;
     this.#owner.ended?.();
     if (!this.isOpen) return;

@@ -60,8 +60,8 @@ export interface ClientEndOptions {
    */
   readonly onLost?: (text: string, wasSilent: boolean) => void;
   /**
-   * Called when a dial has failed. With `keepConnected` the next dial follows by itself, so this may be called once a second
-   * or more often.
+   * Called when a connection attempt has failed. If `keepConnected` is set, the `ClientEnd` retries automatically, so this
+   * callback may run once a second or more often.
    */
   readonly onDialFailed?: (failure: DialFailure) => void;
 }
@@ -211,7 +211,7 @@ export class ClientEnd {
     return this.#connection?.queuedBytes ?? 0;
   }
 
-  /** Sends a ping when there is a connection. `onSilent` is called when no answer arrives. */
+  /** Sends a ping if the connection is ready, and otherwise does nothing. Calls `onSilent` if the ping gets no answer. */
   check(): void {
     if (!this.isReady) return;
     this.#checkLater();
@@ -288,8 +288,8 @@ export class ClientEnd {
   }
 
   /**
-   * Starts a one-way message like `send`, without a closure: append the body to the writer that is returned, then call
-   * `endMessage`.
+   * Starts a one-way message. Append its body to the returned writer, then call `endMessage`. Unlike `send`, this needs no
+   * callback.
    */
   beginMessage(method: number): ByteWriter | undefined {
     return this.#connection?.begin(frameKind.message, method, 0);
@@ -307,7 +307,7 @@ export class ClientEnd {
     this.#connection?.flush();
   }
 
-  /** Drops the connection. The calls that were sent on it fail. With `keepConnected` the next dial follows by itself. */
+  /** Drops the connection, and fails the calls that were sent on it. Reconnects automatically if `keepConnected` is set. */
   disconnect(text: string): void {
     this.#connection?.terminate({ cause: "closed", text });
   }

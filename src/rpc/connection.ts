@@ -35,21 +35,18 @@ export interface ConnectionOwner<Context> {
   answersAgain?(connection: Connection<Context>): void;
   /** Called when the first bytes of the peer are a TLS handshake instead of a frame. */
   beganTls?(connection: Connection<Context>): void;
-  /** The connection is closed. This is the last call, and it comes exactly once. */
+  /** Called exactly once, when the connection has closed. No other callback follows for this connection. */
   closed(connection: Connection<Context>, closing: Closing): void;
 }
 
 /**
- * A connection that carries frames: the native protocol of nodes and clients. The `ByteLink` below it queues and sends
- * the bytes; this class cuts them into frames, counts requests and replies, and answers pings.
+ * A connection that carries the frames of kvraft's own protocol, which nodes and clients speak. Its `ByteLink` queues and
+ * sends the bytes. This class cuts received bytes into frames, counts requests and replies, and answers pings.
  */
 export class Connection<Context = unknown> implements LinkOwner {
   /** Any data that the owner wants to keep with this connection. Undefined until the owner sets it. */
   context: Context | undefined = undefined;
-  /**
-   * The hello of the peer, its first message. Undefined before it arrives, and on connections that this side has
-   * dialled.
-   */
+  /** The peer's handshake message. Undefined until it arrives, and always undefined on an outgoing connection. */
   hello: Hello | undefined = undefined;
   owner: ConnectionOwner<Context>;
   readonly link: ByteLink;
@@ -71,7 +68,7 @@ export class Connection<Context = unknown> implements LinkOwner {
   #isReply = false;
   /** How many frames have arrived. */
   #frameCount = 0;
-  /** The state at the previous `checkProgress`: `frames` complete frames had arrived, plus `bytes` bytes of the next one. */
+  /** How much input had arrived at the previous `checkProgress`: complete frames, and bytes of the unfinished frame. */
   #checked = { bytes: 0, frames: 0 };
 
   #isSilent = false;

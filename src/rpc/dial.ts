@@ -138,7 +138,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
 
   #attempt(): void {
     const { host, port } = this.#address;
-    // At the limit, cancel the second-oldest connection attempt. Keep the oldest: on a slow network it may still succeed.
+    // If too many connection attempts are pending, cancel the second-oldest. Keep the oldest, because on a slow network it
+    // may still succeed.
     if (this.#attempts.length >= attemptsMax) this.#attempts.splice(1, 1)[0]!.cancel();
     this.#nextAttempt = this.#clock.after(attemptEveryMs, () => this.#attempt());
     const attempt: { cancel(): void } = this.#net.connect(

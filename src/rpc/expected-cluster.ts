@@ -11,7 +11,7 @@ export class ExpectedCluster {
     this.#clusterId = clusterId;
   }
 
-  /** `noId` while the cluster is not known. */
+  /** The id of the expected cluster, or `noId` while it is not known. */
   get clusterId(): string {
     return this.#clusterId;
   }

@@ -197,7 +197,7 @@ export class FrameParser {
     return undefined;
   }
 
-  /** Copies the incomplete frame at the end of the current chunk into a new buffer of `capacity` bytes. */
+  /** Copies the rest of the current chunk, which is an incomplete frame, into a new buffer of `capacity` bytes. */
   #keep(available: number, capacity: number): void {
     this.#partial = new Uint8Array(capacity);
     this.#partial.set(this.#offset === 0 ? this.#chunk : this.#chunk.subarray(this.#offset));
@@ -243,7 +243,7 @@ export class FrameParser {
     this.#partialLength = 0;
   }
 
-  /** Frees a chunk that was read, so that an idle connection holds no chunk. */
+  /** Drops the references to the current chunk of input, so that an idle connection does not keep it in memory. */
   #release(): void {
     this.#chunk = noBytes;
     this.#offset = 0;

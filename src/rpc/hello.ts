@@ -47,16 +47,19 @@ export const noId = "0000000000000000";
 
 export type HelloRole = "peer" | "client";
 /**
- * The kind of a connection. Between peers, `bulk` carries large messages and `control` urgent ones, which must not wait
- * behind them. `form` is used to form a cluster, or to ask which node is at an address; it is accepted whatever the
- * cluster id. Servers that authenticate their peers have two more: `join` carries only the request to join, and `locate`
- * asks any port for the address of the port for peers. A `locate` is always refused, with that address in `leader`.
+ * What a connection is used for. Only servers that authenticate their peers use `join` and `locate`.
+ *
+ * - `bulk`: large messages between peers.
+ * - `control`: urgent messages between peers, which must not wait behind large ones.
+ * - `form`: forms a cluster, or asks which node is at an address. It is accepted with any cluster id.
+ * - `join`: carries only the request to join a cluster.
+ * - `locate`: asks any port of a server for its peer address. The server always refuses, with that address in `leader`.
  */
 export type HelloPurpose = "control" | "bulk" | "client" | "form" | "join" | "locate";
 
 /** A boot: one start of a node's process. The node's data folder contains a list of all its boots. */
 export interface Boot {
-  /** Which start with this data folder this is: 1 for the first start, 2 for the second, and so on. */
+  /** Counts the starts with this data folder: 1 for the first start, 2 for the second, and so on. */
   readonly number: number;
   /** 16 random hexadecimal digits. Each start draws new ones. */
   readonly id: string;
@@ -75,7 +78,7 @@ export interface ProcessStart {
 export interface Hello {
   readonly versionMin: number;
   readonly versionMax: number;
-  /** 16 hexadecimal digits; `noId` when the sender knows none. */
+  /** The id of the sender's cluster: 16 hexadecimal digits, or `noId` if the sender does not know it. */
   readonly clusterId: string;
   /** The node id of the sender; `noId` for clients. */
   readonly nodeId: string;
@@ -91,7 +94,7 @@ export interface Hello {
    * parse it before use.
    */
   readonly clientAddress?: string;
-  /** The highest feature level that the sender supports. Servers omit it at level 1, and clients below level 3. */
+  /** The highest feature level that the sender supports. A server sends it only if it is above 1, a client only above 2. */
   readonly level?: number;
   /**
    * The sender's boot id, and its term and last log index at startup. Undefined for clients, and before the cluster is
@@ -367,8 +370,8 @@ function readFields(input: ByteReader): Fields {
 }
 
 /**
- * Cuts a field to its allowed length. A list of servers is cut between two addresses, because a part of an address would be
- * a wrong address.
+ * Truncates a field of the handshake to its maximum length. A list of servers loses only whole addresses, because a
+ * truncated address would be wrong.
  */
 function cut(tag: number, bytes: Bytes): Bytes {
   if (tag !== serversTag) return bytes.subarray(0, helloTextBytesMax);

@@ -69,8 +69,8 @@ export interface ListenerOptions {
   /** The roles (peer, client) that may connect to this port. */
   readonly roles: readonly HelloRole[];
   /**
-   * Set if clients and peers use separate ports: the `host:port` for the role that this listener does not serve. The error
-   * for connecting to the wrong port suggests this address.
+   * The `host:port` of the server's other listener, if clients and peers use separate ports. A client or peer that connects
+   * to the wrong port gets an error that names this address.
    */
   readonly otherRoleAddress?: string;
   /** The TLS and cluster key requirements of this port. Default: no TLS, and any process may connect as a peer. */
@@ -190,7 +190,7 @@ export class Listener<Context = unknown> {
     });
   }
 
-  /** Calls `visit` with each accepted connection of a role. */
+  /** Calls `visit` with each accepted connection that has the given `role` (client or peer). */
   each(role: HelloRole, visit: (connection: Connection<Context>) => void): void {
     for (const connection of [...this.#accepted[role]]) visit(connection);
   }

@@ -55,7 +55,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 /** Identifies a member in a membership change. If `address` is not empty, the leader checks that the member has it. */
 export interface NamedMember {
   readonly nodeId: string;
-  /** `host:port`, or empty. */
+  /** The member's expected address (`host:port`). If it is empty, the leader does not check the address. */
   readonly address: string;
 }
 

@@ -95,7 +95,7 @@ export class PendingCalls {
     return this.#lastId;
   }
 
-  /** Removes a call and returns it. Returns undefined when the call does not wait any more. */
+  /** Removes and returns the call with this request `id`. Returns undefined if that call is no longer pending. */
   take(id: number): PendingCall | undefined {
     const call = this.#callById.get(id);
     if (call !== undefined) this.#callById.delete(id);
@@ -132,8 +132,8 @@ export class PendingCalls {
   }
 
   /**
-   * Times out the overdue calls, and sets the timer for the next deadline. There may be no overdue call, because the timer
-   * keeps running when a reply arrives.
+   * Times out the overdue calls, and sets the timer for the next deadline. Sometimes no call is overdue, because a reply
+   * does not cancel the timer.
    */
   #expire(): void {
     this.#timer = undefined;

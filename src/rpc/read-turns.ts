@@ -54,9 +54,7 @@ export class ReadTurns {
     return link.openRequests >= this.#openRequestsMax() || link.isBacklogged();
   }
 
-  /**
-   * Returns whether the budget of this turn of the event loop allows reading another chunk. If so, charges `bytes` to it.
-   */
+  /** Returns whether this turn of the event loop has budget left to read another chunk. If so, counts `bytes` as used. */
   take(bytes: number): boolean {
     const mayTake = --this.#untilCheck <= 0 ? this.hasTimeLeft() : this.#bytes < this.#bytesMax;
     if (mayTake) this.#bytes += bytes;

@@ -20,8 +20,8 @@ export class Silence {
   }
 
   /**
-   * Counts one check. `hasHeard` says whether the peer has shown a sign of life since the last check. Returns how many
-   * checks in a row have found none. A check that comes late is not counted.
+   * Returns the number of consecutive checks at which the peer was silent. `hasHeard` says whether the peer has shown a
+   * sign of life since the last check. If this check runs late, it does not increase the number.
    */
   check(hasHeard: boolean): number {
     const nowMs = this.#clock.monotonicMs();

@@ -35,8 +35,7 @@ export interface SnapshotHead {
   readonly revision: number;
   readonly bytes: number;
   /**
-   * The current feature level of the answering node's state (kv/DESIGN.md). The snapshot may be older and have a lower
-   * one.
+   * The answering node's current feature level (kv/DESIGN.md). The snapshot may date from a time when the level was lower.
    */
   readonly level: number;
   /**
@@ -55,7 +54,7 @@ export interface SnapshotPiece {
 /** A flag of OpenSnapshot: the snapshot must include every entry that the node had applied when the request arrived. */
 export const freshSnapshot = 1;
 
-/** A node closes a snapshot that was not read for this time, in ms. */
+/** A node closes an open snapshot when nobody has read from it for this many ms. */
 export const snapshotIdleMsMax = 30_000;
 
 export function encodeSnapshotHead(body: ByteWriter, head: SnapshotHead): void {

@@ -41,8 +41,8 @@ export const helloTimeoutMs = 5000;
 // ---- Limits on the buffered output of one connection ----
 
 /**
- * A connection refuses to queue further frames once this many bytes of output are unsent. The limit is checked before each
- * frame, so one frame may overshoot it. It fits eight values of 8 MiB, the default maximum.
+ * A connection queues no more frames once this many bytes of output are unsent. It checks the limit before each frame, so
+ * one frame may overshoot it. The limit has room for eight values of the default maximum size, 8 MiB.
  */
 export const outputBytesMax = 64 * 1024 * 1024;
 
@@ -58,7 +58,7 @@ export const backlogBytesMax = 1024 * 1024;
  */
 export const outputKeptBytesMax = 256 * 1024;
 
-/** A connection that is closing is cut off when it makes no progress for this time. */
+/** A graceful close is aborted if it makes no progress for this many ms. */
 export const closeGraceMs = 5000;
 
 /** When the peer half-closes a connection, it is kept open for at most this long to answer the remaining requests. */
@@ -76,8 +76,8 @@ export const unreadChunksMax = 16;
  */
 export const frameProgressMs = 5_000;
 /**
- * The least number of bytes by which an unfinished frame must grow in `frameProgressMs`. Even a slow modem is several times
- * as fast.
+ * While a frame is partly received, at least this many more bytes must arrive every `frameProgressMs`. Even a slow modem
+ * sends several times as much.
  */
 export const frameProgressBytesMin = 1024;
 
@@ -132,11 +132,14 @@ export const rateLimitedLinesMs = 10_000;
 export const connectTimeoutMs = 2000;
 
 /**
- * While a TCP connect gets no answer, another one is started in parallel this often. The kernel by itself resends a lost
- * SYN only after 1, 3 and 7 s.
+ * While a TCP connection attempt gets no answer, the dial starts another one in parallel at this interval, in ms. The kernel
+ * by itself resends a lost SYN only after 1, 3 and 7 s.
  */
 export const attemptEveryMs = 250;
-/** One dial keeps at most this many parallel TCP connects: the first and the newest ones. Each takes a file descriptor. */
+/**
+ * One dial runs at most this many TCP connection attempts in parallel, because each takes a file descriptor. At the limit,
+ * the dial keeps its first attempt and the newest ones.
+ */
 export const attemptsMax = 4;
 
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */

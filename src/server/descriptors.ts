@@ -16,7 +16,7 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The file descriptor limit is checked as if this node had at least this many peers, so that a small cluster can grow. */
+/** The check of the file descriptor limit assumes at least this many peers, so that a small cluster has room to grow. */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
@@ -74,8 +74,8 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
 }
 
 /**
- * Returns the limit on client connections, at most `wanted`. It is the limit on all incoming `connections`, minus a
- * reserve for peers and for connections that are still in the handshake.
+ * Returns how many clients may connect, at most `wanted`. `connections` is the limit on all incoming connections. Clients
+ * get what remains of it after a reserve for peers and for connections that are still in the handshake.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
   return Math.max(0, Math.min(wanted, connections - unknownPeerConnectionsMin - reservedOf(descriptors)));
@@ -89,7 +89,7 @@ export function clientPortConnectionsMaxOf(clientsMax: number): number {
   return clientsMax + newConnectionsMin / 2;
 }
 
-/** Returns how many connections may come from peers that this node does not know as members. */
+/** Returns the limit on incoming connections from peers that are not in this node's list of members. */
 export function unknownPeersMaxOf(descriptors: Descriptors, connections: number, clientsMax: number): number {
   const room = connections - clientsMax - reservedOf(descriptors);
   return Math.max(unknownPeerConnectionsMin, Math.min(unknownPeerConnectionsMax, room));

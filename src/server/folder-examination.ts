@@ -29,7 +29,7 @@ export interface Diagnosis {
   /** Whether the check found no problem. */
   readonly ok: boolean;
   readonly findings: readonly Diagnosed[];
-  /** Things that are worth knowing but are no damage, for example unfinished merges of the store. */
+  /** Findings that do not indicate damage, for example unfinished merges of the store. */
   readonly notes: readonly string[];
   /**
    * The summaries of the file `identity`, the log and the store. Each is undefined when the part is absent or unreadable.
@@ -265,8 +265,8 @@ class Examination {
         this.#find("CORRUPTION", folder, "no log", `the log of a member of cluster ${identity.clusterId}`);
       return;
     }
-    // Nothing to compare if the first entry was compacted away, or if the server joined later. `#checkApplied` still
-    // checks such a log against the store.
+    // Check that the log's first entry lists the same members as the identity. Skip this if the entry was compacted away, or
+    // if the server joined an existing cluster. `#checkApplied` still checks such a log against the store.
     const firstIndex = identity.origin === undefined ? 1 : restoredEntry.index + 1;
     if (log.firstIndex > firstIndex || identity.state === "joined") return;
     const isForming = identity.state === "forming" && log.lastIndex < firstIndex;
@@ -285,10 +285,7 @@ class Examination {
     );
   }
 
-  /**
-   * Checks a folder that was restored from a backup. Its store must have begun with the state of the backup, and not as an
-   * empty store.
-   */
+  /** If the folder was restored from a backup, checks that its store exists and began with the backup's data. */
   #checkPrepared(folder: string, { state, origin }: FolderIdentity, store: StoreSummary | undefined): void {
     if (origin === undefined || state === "restoring") return;
     if (store === undefined)
@@ -319,8 +316,8 @@ class Examination {
       );
       return;
     }
-    // Avoid duplicate findings: `checkLog` reports a missing or damaged log, and in a damaged log the applied entry may
-    // exist but be unreadable.
+    // Report a log that lacks the store's last applied entry. Skip this if the log is missing, or if damage may have made
+    // the entry unreadable: `checkLog` reports those cases.
     if (this.#log?.log === undefined || term === applied.term) return;
     if (term === undefined && this.#log.findings.length > 0) return;
     const { lastIndex } = this.#log.log;

@@ -229,8 +229,8 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a cluster whose id differs from this server's. A server without a cluster id just waits
-   * for the proposal. The exception is the first server in the list: it creates the id, so it must have lost its data.
+   * Throws if `server` is forming a cluster with another id than the local one. If the local server has no cluster id yet,
+   * throws only if it is the first in the list: the first server creates the id, so it must have lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -306,7 +306,10 @@ export class Formation {
     if (names.length > 0) this.#options.log(`waiting for ${waitingFor}`);
   }
 
-  /** Returns a text that says which backup each server has. Undefined when all servers have the same one, or none. */
+  /**
+   * Returns an error text if the servers' data folders were restored from different backups, or only some were restored.
+   * Otherwise returns undefined.
+   */
   #differenceOfFolders(
     places: readonly number[],
     replies: readonly (FormReply | undefined)[],
@@ -341,10 +344,7 @@ function clashingFolders(folder: string): KvraftError {
   );
 }
 
-/**
- * Answers a server that wants to form a cluster. Used when this server does not take part, because it belongs to a cluster
- * already or is joining one.
- */
+/** Answers another server's request to form a cluster, when this server already belongs to a cluster or is joining one. */
 export function answerFormed(
   servers: readonly ListedServer[],
   identity: Identity,

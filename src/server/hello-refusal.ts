@@ -7,8 +7,8 @@ import type { Greeting } from "../rpc/listener.ts";
 /**
  * Returns why this server refuses a hello. Returns undefined when nothing is wrong with the hello. The main rules are:
  *
- * - A client must not name another cluster than the one of this server.
- * - A peer must name this cluster, support its level (which commands and formats it may use), and not be a removed node.
+ * - A client must not name a cluster other than this server's.
+ * - A peer must name this cluster, support the cluster's feature level, and not be a removed node.
  * - A hello for forming a cluster (purpose `form`) may name any cluster. Only the number of such connections is limited.
  */
 export function refusalOf(hello: Hello, replica: Replica | undefined): Greeting["refusal"] {

@@ -21,7 +21,7 @@ export interface JoiningOptions {
    * leader is found.
    */
   readonly via: () => readonly Address[];
-  /** The id of the cluster that must answer. Undefined when any cluster may answer. */
+  /** The id of the cluster to join. If it is undefined, this node joins whichever cluster answers. */
   readonly clusterId?: string;
   readonly nodeId: NodeId;
   /** The addresses and the name of this node, from its configuration. */
@@ -45,10 +45,10 @@ const askTimeoutMs = 5_000;
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<string>();
-  /** The client address of the server that currently gets the join request. */
+  /** The server to which this node currently sends its join request. This is that server's address for clients. */
   #asked: Address;
   #end: ClientEnd;
-  /** True while the connection `#end` is used to look up the other server's peer port, before the actual join request. */
+  /** True while `#end` asks the contacted server for its peer port. The join request follows after that. */
   #isLocating = false;
   /**
    * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
@@ -129,11 +129,11 @@ export class Joining {
     if (!retryable)
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", `Cannot join the cluster: ${text}`);
     this.#tell(text);
-    // Switch servers only after ErrWrongLeader. Any other refusal comes from the leader, so the retry goes there again.
+    // Try another server only after ErrWrongLeader. Any other refusal comes from the leader, so ask the same server again.
     if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
   }
 
-  /** Chooses the server for the next join request: `named`, the leader from a redirect, or else the next known server. */
+  /** Chooses the server for the next join request: the leader that a redirect has `named`, or else the next known server. */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)

@@ -60,7 +60,7 @@ export interface KVServerOptions {
    * (kv/DESIGN.md). Only tests set it.
    */
   readonly level?: number;
-  /** Reads the files of `clusterKey`. Only simulations set it. */
+  /** Replaces the function that reads the files named in the setting `clusterKey`. Only simulations set this option. */
   readonly readFile?: ReadFile;
 }
 
@@ -212,7 +212,7 @@ export class KVServer {
       this.#formation?.stop();
       this.#joining?.stop();
       await this.#node?.replica.handOver();
-      // During the transfer of the leadership, a fault may have ended the server already.
+      // Close the server, unless a fault has already done so during the transfer of the leadership.
       if (!this.#ignoresFrames) {
         this.#ignoresFrames = true;
         await this.#close(this.#stopNode());
@@ -435,7 +435,7 @@ export class KVServer {
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
     const request = decodeFormRequest(frame.reader());
-    // Only the first server of the list proposes a cluster, so a proposal needs the certificate of that server.
+    // Only the first server in `servers` may propose a new cluster. Check that a proposal comes with its certificate.
     const first = profileOf(this.#config.servers[0]!, this.#level);
     const problem = request.prepare && this.security.problemOfClaim(connection, request.nodeId, first);
     if (problem !== undefined) throw new DecodeError(problem);

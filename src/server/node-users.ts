@@ -21,7 +21,7 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
   readonly eachClient: EachClient;
 }
 
-/** The timeout, in ms, for the node's own proposals to add a signing key or reset authentication. They are then retried. */
+/** This node retries its own proposal (to add a signing key or to reset authentication) after this timeout, in ms. */
 const proposalMs = 2000;
 /**
  * The minimum interval, in ms, between store flushes caused by changes of users. Each flush creates a file, and a script may

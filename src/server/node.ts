@@ -38,7 +38,7 @@ export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted
   readonly accepted: AcceptedConnections;
   /** The address from the flag --join. Used to find the leader as long as this node has not received the list of members. */
   readonly join?: Address;
-  /** Called when a committed configuration has changed the members. `removed` are the nodes that are no members any more. */
+  /** Called when a committed configuration has changed the members. `removed` lists the nodes that have left. */
   readonly membersChanged: (removed: readonly NodeId[]) => void;
 }
 
@@ -68,7 +68,7 @@ export class Node {
   readonly #dirty = new DirtyConnections(() => this.replica.driver.schedule());
   #expiry: Timer | undefined;
 
-  /** Throws a KvraftError when the log and the store do not fit together or are damaged. */
+  /** Throws a KvraftError if the Raft log or the store is damaged, or if they are inconsistent with each other. */
   constructor(options: NodeOptions) {
     this.#options = options;
     const replica = new Replica({ ...options, services: this.#services() });

@@ -14,9 +14,7 @@ export interface OwnAddressOptions {
   readonly nodeId: NodeId;
   /** The entry of this node in the list of servers of its configuration. */
   readonly address: ListedServer;
-  /**
-   * The highest level that this node supports. The level says which commands and formats the cluster may use (kv/DESIGN.md).
-   */
+  /** The highest feature level that this node supports (kv/DESIGN.md). */
   readonly level: number;
   /** All servers in the configuration of this node. */
   readonly listed: readonly ListedServer[];
@@ -40,8 +38,8 @@ export class OwnAddress {
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The member addresses in the last warning that the configured `servers` differ from the cluster's members. Used to
-   * avoid repeating that warning.
+   * The server warns when the configured `servers` differ from the cluster's members. This field holds the members'
+   * addresses from the last warning, so that the server does not repeat it.
    */
   #loggedMembers = "";
 
@@ -51,8 +49,8 @@ export class OwnAddress {
   }
 
   /**
-   * Compares the list of members with the configuration of this node. If the entry of this node is wrong, asks the leader to
-   * correct it. Called at the start, and each time the list changes.
+   * Compares this node's record in the list of members with this node's own settings. If they differ, asks the leader to
+   * correct the record. Called at startup, and each time the list changes.
    */
   check(members: readonly Member[]): void {
     const { nodeId, join } = this.#options;

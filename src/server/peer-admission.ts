@@ -26,8 +26,8 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * Incoming peer connections, oldest first, grouped by node id, kind (control or bulk), and `Applicant.isAdmitted` at
-   * the time of connecting. Each group has its own limit.
+   * Groups of incoming peer connections, each sorted oldest first and with its own limit. The connections of a group have
+   * the same node id and kind (control or bulk), and had the same `Applicant.isAdmitted` when they were opened.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

@@ -6,13 +6,13 @@
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * The limit on a peer's incoming connections of each kind (control or bulk) until its process has passed the checks in
+ * A peer's process may open this many control connections, and as many bulk connections, before it has passed the checks in
  * replica/boots/admission.ts. Such a process has just restarted, or runs on a copied data folder.
  */
 export const unadmittedConnectionsMax = 2;
 /**
- * The limit on incoming connections from peers that are not in this server's list of members. For a newly joined server,
- * that means all peers. A shortage of file descriptors lowers the limit, down to `unknownPeerConnectionsMin`.
+ * The limit on incoming connections from peers that are not in this server's list of members. A newly joined server has no
+ * list yet, so all its peers count. A shortage of file descriptors lowers the limit, down to `unknownPeerConnectionsMin`.
  */
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;

@@ -30,7 +30,7 @@ export interface ServerPortsOptions {
 }
 
 /**
- * The ports on which a server listens: one port for all connections, or one for clients and one for peers. The number of
+ * The ports on which a server listens: one port for all connections, or one for clients and one for peers. The limit on
  * connections depends on how many file descriptors the process may have (descriptors.ts).
  */
 export class ServerPorts {
@@ -68,7 +68,7 @@ export class ServerPorts {
     for (const listener of this.#listeners) listener.closeWhere(role, mustClose, text);
   }
 
-  /** The connection counts and the memory that connections hold, summed over all ports, and the limit on clients. */
+  /** The numbers of connections and their memory use, summed over all ports. `clientsMax` is the limit on clients. */
   get usage(): Record<HelloRole | "heldBytes" | "clientsMax", number> {
     const sum = (field: HelloRole | "heldBytes") =>
       this.#listeners.reduce((total, { usage }) => total + usage[field], 0);

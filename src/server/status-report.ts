@@ -2,7 +2,7 @@ import type { Profile } from "../replica/members/profile.ts";
 import type { Replica } from "../replica/replica.ts";
 import type { Traffic } from "../rpc/traffic.ts";
 
-/** Returns the state of each part of a member, for `kvraft status`. */
+/** Collects the status of this member's components, for `kvraft status`. */
 export function statusOf(
   { level: supportedLevel = 1, ...profile }: Profile,
   replica: Replica,

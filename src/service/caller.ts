@@ -30,7 +30,7 @@ export const ownSource: Source = { isOpen: true, isBacklogged: () => false, hold
 /** Who sends a request, and from where. */
 export interface Asker {
   readonly source: Source;
-  /** Undefined for an anonymous client. */
+  /** The sender's login. Undefined for an anonymous client. */
   readonly login?: Login | undefined;
 }
 

@@ -248,7 +248,7 @@ class ClientRequest implements Caller, ReplyTo {
     return (this.options & mayForward) !== 0;
   }
 
-  /** Whether the client predates leases. If so, the lease and expiry fields are stripped from the records sent to it. */
+  /** Whether the client's version is too old to know leases. Such a client gets records without lease and expiry fields. */
   get isFromOlderClient(): boolean {
     return (this.connection.context?.level ?? 1) < leaseLevel;
   }
@@ -286,7 +286,7 @@ class KeyRequest extends ReadRequest implements KeyRead {
   readonly key: Bytes;
   readonly wantsRecord: boolean;
 
-  /** Reads the flags and the key from `reader`. Throws DecodeError when they are not valid. */
+  /** Decodes a Get request's flags and key from `reader`. Throws DecodeError when they are not valid. */
   constructor(
     replies: Replies,
     connection: Connection<ConnectionInfo>,
@@ -327,7 +327,7 @@ class PageRequest extends ReadRequest implements PageRead {
   deadlineMs = Number.POSITIVE_INFINITY;
   readonly waitingBytes: number;
 
-  /** Reads the range-read from `reader`. Throws DecodeError when it is not valid. */
+  /** Decodes a `RangeRead` request from `reader`. Throws DecodeError if the request is invalid. */
   constructor(
     replies: Replies,
     connection: Connection<ConnectionInfo>,

@@ -128,8 +128,9 @@ export class KvService {
   }
 
   /**
-   * Refuses a command whose sender has no valid login. Exception: a retry of an applied command gets the original result, if
-   * that has no payload. The command itself may have locked its sender out, for example by enabling authentication.
+   * Refuses a command whose sender has no valid login. But if the command was already applied and its result has no
+   * payload, repeats that result instead. The reason is that a command can lock out its own sender, for example by enabling
+   * authentication.
    */
   #turnAway(caller: Caller, command: Command): void {
     const earlier =
@@ -216,8 +217,8 @@ export class KvService {
   }
 
   /**
-   * Called when the log entry `id` is applied. Sends `result` to the requests that wait for it. A request that was proposed
-   * at this index in another term gets "unknown", because a new leader has overwritten its entry.
+   * Called when the log entry `id` is applied. Sends `result` to the requests that wait for it. If a request was proposed
+   * at this index in another term, a new leader has overwritten its entry, and the reply says that the outcome is unknown.
    */
   applied(id: EntryId, result: Result): void {
     const chain = this.#waiters.take(id.index);

@@ -29,7 +29,7 @@ export class ReadRotation<Read extends Sourced> {
   /** The round-robin queue of connections with pending reads. */
   readonly #line = new Queue<ReadQueue<Read>>();
   readonly #parked = new Set<Source>();
-  /** The queue of each source that has sent a read. */
+  /** The queue of reads for each connection (`Source`) that has sent a read. */
   readonly #queues = new Map<Source, ReadQueue<Read>>();
   #count = 0;
 

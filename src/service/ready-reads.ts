@@ -114,7 +114,7 @@ export class ReadyReads {
 
   /**
    * Answers a range read with one page. Returns Infinity as the reply's size, so that `ReadRotation` moves on to the next
-   * connection. Returns 0 if the read has timed out.
+   * connection. Returns 0 if `#isRefused` has refused the read, or if the read has timed out.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;

@@ -103,8 +103,8 @@ export class Replies {
   }
 
   /**
-   * Sends an error reply. With ErrSessionEnded it includes the time on the cluster's lease clock, which the client needs to
-   * open a new session. For a forwarded request, that is the leader's time from `facts`.
+   * Sends an error reply. An ErrSessionEnded reply includes the lease time, which the client needs to open a new session.
+   * For a forwarded request, `facts.leaseMs` gives the lease time that the leader reported.
    */
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);

@@ -21,7 +21,7 @@ export interface RequestSeries {
   readonly kind: string;
   readonly isWrite: boolean;
   readonly durations: Histogram;
-  /** The newest `RequestGroup` of this series, reused for requests with the same arrival time. Reset by `turnEnded`. */
+  /** The newest group of requests. A further request joins it if the arrival time is the same. `turnEnded` clears it. */
   group: RequestGroup | undefined;
 }
 
@@ -29,8 +29,8 @@ export interface RequestSeries {
 export type SeriesByMethod = readonly (RequestSeries | undefined)[];
 
 /**
- * Requests of one kind and protocol that are recorded with the same latency, because they arrived together in one event loop
- * turn and were also answered together.
+ * A group of requests that share one latency measurement. They have the same kind and protocol, arrived together in one
+ * event loop turn, and were answered together.
  */
 export interface RequestGroup {
   series: RequestSeries;

@@ -60,8 +60,8 @@ export const unansweredReadsMax = 1_024;
 export const readTurnMs = 4;
 
 /**
- * The time budget for one page of a range read, in ms. Also, an event loop turn starts no new page once it has spent this
- * long on pages. Range reads therefore take at most about twice this time per turn.
+ * The time budget for one page of a range read, in ms. The service also starts no new page after it has spent this long on
+ * pages in one turn of the event loop. So range reads take at most about twice this time per turn.
  */
 export const pageMs = 1;
 /**

@@ -158,7 +158,7 @@ export class SnapshotRequests {
     }
   }
 
-  /** Called periodically. Closes abandoned snapshots, and retries the requests that wait for a store flush to open one. */
+  /** Called periodically. Closes abandoned snapshots, and tries again to open those that wait for a flush of the store. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [token, reading] of this.#readings) {

@@ -23,11 +23,11 @@ export interface Waiter<Reply> extends EntryId {
  * requests have timed out. A retry can therefore join the list, instead of appending the command a second time.
  */
 export class Waiters<Reply> {
-  /** The first waiter of each entry, in log order. Entries are applied in the same order. */
+  /** For each pending log entry, the first request that waits for it. Sorted by log index, the order of applying. */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * The first waiter of each pending command, by session name and then sorted by sequence number. `join` uses it to
-   * recognize retries. An empty list is kept for the session's next command, until `takeExpired` removes it.
+   * Maps a session name to the first waiter of each of its pending commands, sorted by sequence number. `join` uses the map
+   * to recognize retries. An empty list is kept for the session's next command, until `takeExpired` removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
@@ -96,8 +96,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Returns the `reply` objects of the waiters whose deadline has passed, and removes these waiters. Only the first waiter
-   * for each entry stays, without its `reply`, so that `join` still finds the entry.
+   * Removes the waiters whose deadline has passed, and returns their `reply` objects. Exception: the first waiter of a log
+   * entry only loses its `reply` and is not removed, so that `join` still finds the entry.
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];

@@ -24,7 +24,7 @@ export async function askSecret(question: string): Promise<string> {
       editor.on("line", resolve);
       editor.on("close", () => resolve(""));
       editor.on("SIGINT", () => reject(new Interruption(exitStatus.interrupted)));
-      // Ignore Ctrl-Z, because the shell would turn the echo on again.
+      // Ignore Ctrl-Z. If it suspended this process, the shell would turn the terminal's echo on and expose the secret.
       editor.on("SIGTSTP", () => {});
     });
   } finally {

@@ -32,7 +32,7 @@ export class BenchRun {
 
   /** Runs the benchmark, prints its report, and returns the exit status. */
   async run(format: Settings["format"]): Promise<number> {
-    // Delete the still empty prefix as a test: fail early if the user lacks the permission to clean up afterwards.
+    // Try the cleanup before any key is written, so that the benchmark fails early if the user may not delete its keys.
     await this.#client.deleteRange({ prefix: this.#plan.prefix });
     const release = this.#context.onInterrupt((status) => {
       this.#interruption = status;
@@ -58,7 +58,7 @@ export class BenchRun {
       await this.#workload.fill(this.#client, (done) => goesOn(`writing key ${done} of ${keyCount}`));
     for (let at = 0; at < connections && goesOn(`opening connection ${at + 1} of ${connections}`); at++) {
       this.#connections.push(this.#client.duplicate());
-      // The first request finds the leader and logs in, which must not count as latency.
+      // Send one request before measuring, so that finding the leader and logging in do not count as latency.
       await this.#connections[at]!.getBytes(prefix);
     }
     if (warmUpSeconds > 0 && this.#interruption === undefined)

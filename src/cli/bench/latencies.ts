@@ -1,4 +1,4 @@
-/** The number of histogram buckets between a latency and its double. With 70, a percentile is at most 1 % too high. */
+/** The histogram has this many buckets for each doubling of the latency. With 70, a percentile is at most 1 % too high. */
 const bucketsPerDoubling = 70;
 /** The histogram covers 1 to 2^37 microseconds (38 hours). Longer latencies go into the last bucket. */
 const doublings = 37;
@@ -40,7 +40,7 @@ export class Latencies {
     };
   }
 
-  /** Returns the bars of a latency chart, each with twice the upper bound of the previous. Omits empty bars at both ends. */
+  /** Returns the bars of a latency histogram. The upper bound doubles from bar to bar. Omits empty bars at both ends. */
   bars(): Bar[] {
     const bars = Array.from({ length: doublings }, (_, at) => {
       const counts = this.#counts.subarray(at * bucketsPerDoubling, (at + 1) * bucketsPerDoubling);

@@ -31,15 +31,15 @@ export interface LoadResult extends LatencySummary {
 }
 
 /**
- * A run at too high a rate may end with billions of unsent requests. Their waiting times are therefore added to the
- * histogram in at most this many groups, not one by one.
+ * When a benchmark ends, the waiting times of unsent requests are added to the latency histogram in at most this many
+ * groups. Adding them one by one would be slow: too high a `rate` can leave billions of requests unsent.
  */
 const unsentGroupsMax = 10_000;
 
 /**
- * Sends the requests of one benchmark run and measures them. If `rate` is set, requests follow a fixed schedule, and
- * latency is measured from the scheduled time. A server pause then affects every request that it delays, not only those in
- * flight.
+ * Sends the requests of one benchmark run and measures them. If `rate` is set, requests follow a fixed schedule, and latency
+ * is measured from the scheduled time. So when a server stalls, the latency also includes the time that a request waits to
+ * be sent.
  */
 export class Load<Connection> {
   readonly latencies = new Latencies();
@@ -162,7 +162,7 @@ export class Load<Connection> {
     if (this.#stopMs !== undefined && this.#idle.length === this.#options.clients) this.#ended.resolve();
   }
 
-  /** Records how long the unsent requests have waited so far, and returns their number. */
+  /** Returns how many requests were due but never sent, and adds their waiting times to `latencies`. */
   #recordUnsent(): number {
     const { clock, rate } = this.#options;
     if (rate === undefined) return 0;

@@ -9,7 +9,7 @@ export type RequestKind = (typeof requestKinds)[number];
 export const distributions = ["uniform", "zipf", "sequential"] as const;
 
 export interface WorkloadOptions {
-  /** No request reads or changes a key outside of this prefix. */
+  /** The prefix of all keys that the benchmark reads or writes. */
   readonly prefix: string;
   readonly keyCount: number;
   readonly distribution: (typeof distributions)[number];

@@ -84,7 +84,9 @@ export async function revoke(ca: KeyPair, certificates: readonly string[], befor
   return `${x509.PemConverter.encode(list.rawData, "X509 CRL")}\n`;
 }
 
-/** Prepares a CA for signing. The CA may come from another tool, and have an RSA key. */
+/**
+ * Loads a CA's certificate and private key for signing. Also accepts an RSA key, because another tool may have made the CA.
+ */
 async function open(ca: KeyPair) {
   const issuer = new x509.X509Certificate(ca.cert);
   const signingAlgorithm = { ...issuer.publicKey.algorithm, hash: "SHA-256" };

@@ -114,7 +114,7 @@ export class CertFolder {
   }
 }
 
-/** Returns the certificates of a PEM file: at least one. Throws a KvraftError otherwise. */
+/** Returns the certificates in a PEM file. Throws a KvraftError if the file cannot be read or has no certificate. */
 export async function readCertificates(context: Context, path: string): Promise<ParsedCertificate[]> {
   const unreadable = (why: string) =>
     new KvraftError("CONFIG", `Cannot read the certificate ${JSON.stringify(path)}: ${why}`);

@@ -63,7 +63,7 @@ export class DevCluster {
     }
   }
 
-  /** Waits until all servers accept connections. Also returns, without an error, when one exits or after `listenMsMax`. */
+  /** Waits until all servers accept connections. Gives up without an error when a server exits, or after `listenMsMax`. */
   async listen(): Promise<void> {
     const untilMs = performance.now() + listenMsMax;
     const left = new Set([...this.#plan.servers.map(({ port }) => port), ...this.#plan.httpPorts]);

@@ -2,7 +2,7 @@ import { serversMax } from "../../config/config.ts";
 import { byHostName, placesOfHost } from "../../config/own-place.ts";
 import { type Address, parseAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
 
-/** One question of `kvraft init`. A flag can answer it. */
+/** A question that `kvraft init` asks. The user can also give the answer on the command line, with `flag`. */
 export interface Question<Answer> {
   readonly flag: string;
   readonly text: string;

@@ -71,7 +71,7 @@ async function answersOf(context: Context, call: Call, path: string): Promise<An
   const servers = await answerTo(serversQuestion, context, call);
   const me = await answerTo(meQuestion(servers, hostname()), context, call);
   const place = typeof me === "number" ? me : 0;
-  // The systemd unit may write only below /var/lib/kvraft.
+  // For a configuration in /etc, propose a data folder in /var/lib/kvraft: the systemd unit may write only there.
   const folder = resolve(path).startsWith("/etc/") ? "/var/lib/kvraft/data" : defaultDataDir(place);
   const dataDir = await answerTo(dataDirQuestion(folder), context, call);
   const earlier = servers.slice(0, place).filter(({ host }) => host === servers[place]!.host);

@@ -112,7 +112,7 @@ async function printOne(
 }
 
 function printValue({ stdout, prompt }: Context, { settings, flags }: Call, value: Bytes): void {
-  // For people, escape the value: raw control characters could clear the screen, for example.
+  // Escape the value if a person reads the output. Raw control characters could, for example, clear the screen.
   const isShown =
     (stdout.isTerminal || prompt?.isForPeople) && settings.encoding === "bytes" && !flags.has("raw");
   stdout.write(isShown ? showBytes(value) : encodeOutput(value, settings.encoding));

@@ -44,7 +44,7 @@ export class ImportJob {
   #bytes = 0;
   #isStopped = false;
 
-  /** `timeoutMs` is the base timeout of a batch; it grows with the batch's size. `from` is the first line to import. */
+  /** `timeoutMs` is the base timeout of a batch; larger batches get more time. `from` is the first line to import. */
   constructor(client: Pick<Client, "batch">, timeoutMs: number, from: number) {
     this.#client = client;
     this.#timeoutMs = timeoutMs;

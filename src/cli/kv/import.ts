@@ -89,14 +89,14 @@ function sourceOf(context: Context, { positionals }: Call): Source {
   };
 }
 
-/** Stops a failed import, and prints the error and the --from line at which to resume. Returns the exit status. */
+/** Stops a failed import. Prints the error, and the line number to pass to --from to resume. Returns the exit status. */
 async function tellFailure(context: Context, job: ImportJob, from: number, error: unknown): Promise<number> {
   const hasStored = await job.stop();
   const isTold = error instanceof DamagedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   tellError(context, error, `\nkvraft: ${rest}continue with --from ${job.nextLine}`);
-  // After a connection failure, exit with `unknown`: status 3 would claim "nothing changed", but some lines are stored.
+  // After a connection failure, exit with `unknown`. `notDone` would mean "nothing changed", but some lines are stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;
 }

@@ -137,8 +137,8 @@ async function runProgram(
       "LockLost",
       `kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}`,
     );
-    // When renewals fail, the lock counts as lost after the fraction `trustedShare` of its TTL. Kill the child within the
-    // rest of the TTL, before the servers can give the lock to another client.
+    // Kill the child before the servers can give the lock to another client. When renewals fail, this client gives the lock
+    // up after 90% of its time to live (`trustedShare`). So the child gets at most the remaining 10% to exit.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

@@ -112,7 +112,7 @@ function flagOf(word: string | undefined, flags: readonly Flag[]): Flag | undefi
   );
 }
 
-/** Returns the words of a placeholder such as `plain|json`, and nothing for one such as `FILE`. */
+/** Returns the choices that a placeholder such as `plain|json` lists. A placeholder such as `FILE` has none. */
 function choicesIn(placeholder: string): Candidate[] {
   return /^[a-z]+(\|[a-z]+)+$/.test(placeholder) ? placeholder.split("|").map((word) => [word, ""]) : [];
 }

@@ -1,6 +1,6 @@
 import type { Key } from "node:readline";
 
-/** The search of Ctrl-R: each typed character narrows it, and each further Ctrl-R goes to an older line. */
+/** Searches the prompt's history after Ctrl-R. Typing narrows the search, and another Ctrl-R finds an older match. */
 export class HistorySearch {
   /** The line that was being typed when the search began. */
   readonly typed: string;
@@ -15,7 +15,7 @@ export class HistorySearch {
     this.typed = typed;
   }
 
-  /** The line that was found. Empty when no line matches, so that Enter cannot run a line that was not searched for. */
+  /** The line that matches the search. Empty if there is none, so that Enter cannot run an unrelated line. */
   get line(): string {
     return this.#isFound ? (this.#lines[this.#at] ?? this.typed) : "";
   }

@@ -19,12 +19,15 @@ export class OpenQuote {
     return new KvraftError("USAGE", `Cannot read the line: the quote ${this.#mark} is not closed`);
   }
 
-  /** Adds a line. When it closes the last quote, returns the same command as one line, with `\n` for the line feeds. */
+  /**
+   * Adds the next line of the command. Returns undefined while a quote is still open. Otherwise returns the whole command
+   * as one line, in which each line feed is escaped as `\n`.
+   */
   add(line: Bytes): Bytes | undefined {
     this.#parts.push(Uint8Array.of(0x0a), line);
     this.#bytes += line.length + 1;
     if (this.#bytes > inputBytesMax) throw this.error;
-    // Only the new line is examined, so that the time does not grow with the square of the number of lines.
+    // Look for the closing quote only in the added line. Parsing all lines each time would take quadratic time.
     const rest = splitWords(concatBytes([toUtf8(this.#mark), line]));
     if (!rest.ok && rest.openQuote !== undefined) {
       this.#mark = rest.openQuote;

@@ -37,7 +37,9 @@ class Prompt {
   readonly #history: History;
   #readline: Readline;
   #search: HistorySearch | undefined;
-  /** The text before `>>`, which shows a reachable server and the leader. Empty until the first status request ends. */
+  /**
+   * The prompt's text before `>>`. It names a reachable server and the leader. Empty until the first status request ends.
+   */
   #label = "";
   #isLooking = false;
   /** Refreshes `#label`, unless the login was refused: retrying a wrong password delays logins and fills the audit log. */
@@ -140,7 +142,7 @@ class Prompt {
     readline.once("close", () => process.stdin.off("keypress", filter));
   }
 
-  /** Handles a keystroke of the history search (Ctrl-R). Returns false if readline should handle the keystroke. */
+  /** Handles a keystroke if it belongs to the history search (Ctrl-R). Returns false to leave it to readline. */
   #takeKey(text: string | undefined, key: Key): boolean {
     const search = this.#search;
     if (search === undefined) {

@@ -16,19 +16,26 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import { programVersion } from "../version.ts";
 
 type Start = Pick<SnapshotSource, "clusterId" | "index" | "term" | "bytes"> & { readonly path: string };
-/** A message to the worker thread: the next snapshot `chunk`, or `rowCount` after the last one. With neither, it aborts. */
+/**
+ * A message to the worker thread. It holds the next `chunk` of the snapshot, or `rowCount` after the last chunk. A message
+ * with neither field tells the thread to abort the backup.
+ */
 type ToThread = { readonly chunk?: Bytes; readonly rowCount?: number | undefined };
 type FromThread = "next" | "done" | { readonly problem: string };
 
-/** Writes a backup to a temporary file, and returns it open but already unlinked. Rejects with a KvraftError or KVError. */
+/**
+ * Writes a backup to a temporary file, and returns the open file. The file is already unlinked, so closing it frees its
+ * space. Rejects with a KvraftError or KVError.
+ */
 export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
   let folder: string | undefined;
-  // A server that stops does not wait for the thread, and the folder holds a copy of the data.
+  // Remove the temporary folder when the process exits. A stopping server does not wait for the backup thread, so it would
+  // otherwise leave a copy of the data behind.
   const removeAtExit = () => {
     try {
       if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
     } catch {
-      // An error here would change the exit status of the server.
+      // Ignore the error, so that it does not change the server's exit status.
     }
   };
   process.once("exit", removeAtExit);

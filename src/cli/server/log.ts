@@ -4,9 +4,9 @@ import type { Output } from "../context.ts";
 
 const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
 
-/** The rate limit's time window, in ms. In each window, similar log lines are suppressed after `linesPerKindMax`. */
+/** The rate limit's time window, in ms. At most `linesPerKindMax` similar lines are logged in each window. */
 const windowMs = 10_000;
-/** How many similar lines are logged per `windowMs`. Enough for one line about each member of a usual cluster. */
+/** At most this many similar lines are logged per `windowMs`. That allows one line per member of a typical cluster. */
 const linesPerKindMax = 20;
 /**
  * How many kinds of log line get their own rate limit in one time window. Any further kinds share one limit per log level.
@@ -57,13 +57,13 @@ export class ServerLog {
     if (++kind.count <= linesPerKindMax) this.#write(level, line, 0);
   };
 
-  /** Writes the summaries of suppressed lines, and turns rate limiting off, so that its timer cannot delay the exit. */
+  /** Writes summaries of the lines that the rate limit suppressed. Turns the limit off, so that no timer delays the exit. */
   close(): void {
     this.#isClosed = true;
     this.#endWindow();
   }
 
-  /** Calls `close`, then logs `error` so that it is the last line. Skips it if it already is the last line. */
+  /** Calls `close`, then logs `error` as the last line. Does not repeat `error` if the log already ends with it. */
   closeWith(error: string): void {
     this.close();
     if (this.#lastMessage !== error) this.log("error", error);

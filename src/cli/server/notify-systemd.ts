@@ -1,6 +1,6 @@
 import { messageOf } from "../../lib/error.ts";
 
-/** systemd confirms a message at once. After this many milliseconds the attempt counts as failed. */
+/** The timeout for notifying systemd, in ms. Normally systemd confirms the notification at once. */
 const notifyTimeoutMs = 10_000;
 
 /**

@@ -9,7 +9,7 @@ import { configText } from "../endpoints.ts";
 
 /** The file and the flags that configure a server. Environment variables can configure it, too. */
 export interface ServerSource {
-  /** Undefined when environment variables give the whole configuration. */
+  /** The path of the configuration file. Undefined when environment variables give the whole configuration. */
   readonly path: string | undefined;
   /** The flags that give a setting, such as --me. They override environment variables, which override the file. */
   readonly flags?: ReadonlyMap<string, string>;

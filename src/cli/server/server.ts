@@ -146,7 +146,7 @@ async function runWithLog(context: Context, source: ServerSource, options: RunOp
 }
 
 /**
- * Runs a server until it gets a signal or has a fault. With `endsWithStdin`, the end of stdin also stops the server.
+ * Runs a server until a signal or an error stops it. If `endsWithStdin` is set, the server also stops when stdin closes.
  * Returns the exit status.
  */
 async function runServer(

@@ -22,7 +22,7 @@ export async function sendThroughFile<T>(
     result = await untilInterrupted(context, () => write(path));
     chunks = givenFileChunks(path, openGivenFile(path)!);
   } finally {
-    // Delete the file before copying it, so that nothing is left if kvraft is killed. Its open descriptor stays readable.
+    // Delete the file now, so that nothing is left if kvraft is killed. `chunks` still reads it through an open descriptor.
     rmSync(folder, { recursive: true, force: true });
   }
   for (const chunk of chunks) if (!(await context.stdout.send(chunk))) return undefined;

@@ -114,9 +114,7 @@ function endOf(pattern: RegExp, text: string, start: number): number {
   return pattern.lastIndex;
 }
 
-/**
- * Returns the offset after the JSON string that opens at `start`, or the end of the line if its closing quote is missing.
- */
+/** Returns the offset after the JSON string that begins at `start`. A string without a closing quote ends with its line. */
 function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; at++) {
     const unit = text.charCodeAt(at);

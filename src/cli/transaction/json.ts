@@ -50,7 +50,8 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // Ignore --hex and --base64: in JSON, the field name gives the encoding, as in `keyHex`. `#bytesOf` returns hex.
+    // Always use hex, regardless of --hex and --base64. In JSON, a field's name gives its encoding, as in `keyHex`, and
+    // `#bytesOf` converts each key and value to hex.
     this.#settings = { ...settings, encoding: "hex" };
     this.#source = source;
   }

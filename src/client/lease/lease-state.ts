@@ -8,7 +8,7 @@ import { KVError } from "../kv-error.ts";
  */
 export const trustedShare = 0.9;
 
-/** The client's state of a lease that it renews. Aborts the signal `lost` if no renewal is confirmed in time. */
+/** Tracks a lease that this client renews. Aborts the signal `lost` if the servers confirm no renewal in time. */
 export class LeaseState {
   readonly id: string;
   readonly ttlMs: number;

@@ -13,13 +13,11 @@ import { Renewals } from "./renewals.ts";
  */
 const grantShareMax = 0.7;
 /**
- * How often the client requests a lease before it gives up, if each one arrives nearly expired (see `grantShareMax`). One
- * slow reply may be due to an election; several mean that the time to live is too short.
+ * The client stops requesting a lease after this many grants that were too slow (see `grantShareMax`). An election can
+ * explain one slow grant. Several mean that the time to live is too short.
  */
 const slowGrantsMax = 3;
-/**
- * A failing `lease()` or `lock()` call first revokes the lease that it requested. It waits at most this many ms for that.
- */
+/** Before a failed `lease()` or `lock()` call rejects, it waits at most this many ms for its lease to be revoked. */
 const abandonMsMax = 500;
 
 export interface OwnLease {

@@ -94,9 +94,9 @@ export class Acquisition {
   }
 
   /**
-   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` is true if the queue
-   * was empty. The transaction does not list the waiters, because the servers cannot resend a large result after a lost
-   * reply.
+   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` is true if the queue was
+   * empty. The transaction does not read the other waiters: that result could be too large for the servers to keep and
+   * resend after a lost reply.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;

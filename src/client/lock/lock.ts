@@ -59,8 +59,8 @@ export class Leadership extends Lock {
   }
 
   /**
-   * Changes the value that observers see, without a new election. Rejects as `put` does, with `LockLost` if this
-   * leadership has ended.
+   * Changes the leader's value, which observers of the election see. This starts no new election. Rejects with `LockLost` if
+   * this leadership has ended. Other errors are the same as for `put`.
    */
   async proclaim(value: GivenBytes, options: CallOptions = {}): Promise<void> {
     await this.#client.put(this.key, value, { ...options, lease: this.lease, whileHeld: this });

@@ -1,9 +1,13 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/** A client creates a new key each time it takes a lock. After this many uses of one lock, it reuses its released keys. */
+/**
+ * A client creates a new key for this many acquisitions of one lock. After that, it reuses the keys that it has released.
+ */
 const newKeysMax = 8;
-/** Memory limits: spare keys are kept for the `locksMax` most recently used locks, at most `keysPerLockMax` for each. */
+/**
+ * To limit memory, `SpareKeys` tracks only the `locksMax` most recently used locks, with up to `keysPerLockMax` keys each.
+ */
 const locksMax = 1024;
 const keysPerLockMax = 64;
 
@@ -21,7 +25,10 @@ export class SpareKeys {
     return this.#locks.get(nameOfKey(name))?.keys.pop();
   }
 
-  /** Offers `key` for reuse. Call it once per acquisition, after the servers have confirmed that its lease has ended. */
+  /**
+   * Offers `key` for reuse. Call this once per acquisition of the lock `name`, after the servers have confirmed that the
+   * key's lease has ended.
+   */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];
     const lock = locks.get(text) ?? { uses: 0, keys: [] };

@@ -12,8 +12,8 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It grants one lease twice to force the status
- * `ErrLeaseExists`. An empty branch would not do: a retry may get only the status, and could not tell which branch ran.
+ * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It fails on purpose with `ErrLeaseExists`, by
+ * granting the same lease twice. The status must show which branch ran, because a retry may get nothing but the status.
  */
 const failure = [grant, grant];
 

@@ -27,8 +27,8 @@ export class ConnectionLogin implements CallGate {
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
   /**
-   * If the last login was accepted as anonymous because authentication was disabled: the time of that login. Otherwise
-   * Infinity.
+   * When the last login happened, if the server accepted it as anonymous because authentication was disabled. Infinity in
+   * all other cases.
    */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
@@ -64,8 +64,9 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // Resend a call only once, unless the login was anonymous: a lagging node may not know yet that authentication is
-    // enabled. In that case keep resending until the attempt times out, so that the client tries another node.
+    // Resend a call only once if the connection was logged in as a user. An anonymous login may come from a lagging node
+    // that does not know yet that authentication is enabled. Then resend until the attempt times out, so that the client
+    // tries another node.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
@@ -96,7 +97,8 @@ export class ConnectionLogin implements CallGate {
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // Turn an unexpected reply into a failure. Passed on unchanged, it would look to each waiting call like its own reply.
+    // Report an unexpected login reply as a failure. Otherwise each call that waits for the login would mistake it for its
+    // own reply.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -37,7 +37,7 @@ export class Credentials {
     return this.#refusal !== undefined && nowMs < this.#refusal.untilMs ? this.#refusal.result : undefined;
   }
 
-  /** Caches the token from a successful login. It is used for only half its lifetime, to stay well clear of its expiry. */
+  /** Caches the token from a successful login. As a safety margin, the client uses it for only half of its lifetime. */
   granted({ token, lifeMs }: Grant, nowMs: number): void {
     if (token !== "") this.#token = { credential: { type: "token", token }, untilMs: nowMs + lifeMs / 2 };
   }

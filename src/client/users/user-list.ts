@@ -27,7 +27,7 @@ export interface Role {
 export interface AuthStatus {
   /** Whether the servers demand a login and check permissions. */
   readonly isEnabled: boolean;
-  /** The user as whom this client is logged in. */
+  /** The user name under which this client is logged in. */
   readonly user: string | undefined;
   /**
    * False if the answering server has none of the settings `clusterKey`, `peerTls` and `tls`. An attacker can then bypass

@@ -37,10 +37,14 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   /** The watches that no server has accepted yet, with their deadlines. */
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
-  /** New watches that need the cluster's current revision to start from, by timeout in ms. Each group shares one request. */
+  /**
+   * New watches that need the cluster's current revision before they can start, grouped by their timeout in ms. Each group
+   * asks for the revision with one request.
+   */
   readonly #unplaced = new Map<number, OpenWatch[]>();
   /**
-   * The watches whose `onDelay` callback was told of a server failure. It is called again once a healthy server is found.
+   * The watches that have reported a server failure through `onDelay`. Each calls `onDelay` again once a healthy server is
+   * found.
    */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;

@@ -6,7 +6,10 @@ import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch-options.ts";
 
 export interface FollowUpdate extends WatchUpdate {
-  /** True when the events come from the initial scan: one put per existing key, with the revision of its last change. */
+  /**
+   * True if the events come from the initial scan. That scan reports each existing key as a put, with the revision of the
+   * key's last change.
+   */
   readonly isInitial: boolean;
   /**
    * True once all keys of the initial scan have been delivered, counting this update. From then on, the updates received

@@ -8,7 +8,7 @@ import { type GivenRange, keyOf, rangeOf } from "../given-range.ts";
 
 /** The options that `follow` and `watch` share. If no key or range is given, all keys are watched. */
 export interface FollowOptions extends GivenRange {
-  /** Only this key. It cannot be combined with `prefix`, `start` and `end`. */
+  /** Watches only this key. This option cannot be combined with `prefix`, `start` or `end`. */
   readonly key?: GivenBytes;
   /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;

@@ -58,7 +58,7 @@ function* piecesOf(json: unknown): Generator<string, undefined> {
   if (isOnePiece(json)) yield JSON.stringify(json);
   else if (typeof json === "string") {
     yield '"';
-    // A cut through a surrogate pair gives two \u escapes in a row, which is valid JSON for the same character.
+    // A slice may end inside a surrogate pair. That is safe: each half becomes a \u escape, and a JSON parser joins them.
     for (let at = 0; at < json.length; at += jsonPieceLength)
       yield JSON.stringify(json.slice(at, at + jsonPieceLength)).slice(1, -1);
     yield '"';

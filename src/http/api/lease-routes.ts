@@ -87,7 +87,7 @@ const searchedLeasesMax = 1_000;
 /** The length of the suffix after the name in a lock's key: a slash and 16 hex digits (client/lock/lock-queue.ts). */
 const suffixBytes = 17;
 
-/** Lists the locks with their holders and waiters. Locks are ordinary leased keys, recognized here by their suffix. */
+/** Lists the locks with their holders and waiters. A leased key belongs to a lock if it ends in "/" and 16 hex digits. */
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
   const seen = new Set<string>();

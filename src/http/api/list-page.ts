@@ -10,7 +10,7 @@ const rowBytes = 100;
 export class ListPage<Row> {
   readonly rows: Row[] = [];
   readonly rowsMax: number;
-  /** Whether rows were left out. */
+  /** Whether there are more rows than fit into this page. */
   more = false;
   readonly #call: ApiCall;
   #bytes = 0;

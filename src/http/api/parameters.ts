@@ -10,9 +10,9 @@ import { listRowsDefault, listRowsMax } from "../http-limits.ts";
 interface Parameter<Value> {
   readonly description: string;
   readonly schema: object;
-  /** Describes the valid values in an error message. */
+  /** A description of the valid values, for error messages. */
   readonly wanted: string;
-  /** Returns undefined if the value is not valid. Each character of `text` stands for one byte. */
+  /** Parses the parameter's value, or returns undefined if it is not valid. Each character of `text` stands for one byte. */
   readonly parse: (text: string, isHex: boolean) => Value | undefined;
 }
 

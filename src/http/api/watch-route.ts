@@ -30,7 +30,7 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Caches the encoding of updates that have a single change. Streams that watch the same keys can share an update. */
+/** Caches the encoded bytes of updates with a single change. Streams that watch the same keys can then reuse the bytes. */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
@@ -70,7 +70,7 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // Never send an event id below `firstId`, even if this server lags behind the one that the client used before.
+    // Builds a progress event. Its id is never below `firstId`, even if the client has reconnected to a lagging server.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

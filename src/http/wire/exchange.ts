@@ -120,7 +120,10 @@ export class Exchange {
     return stream.sent(0);
   }
 
-  /** Sends the head first. Behind unsent bytes, the stream would copy the body, and count only the copy. */
+  /**
+   * Writes a large body after the response headers have been sent. If the headers were still buffered, the stream would copy
+   * the body into its buffer, and the original body would not count towards the memory limit.
+   */
   async #writeLarge(body: Bytes): Promise<void> {
     this.hold(body.length);
     await this.#stream.sent(0);
@@ -160,7 +163,7 @@ export class Exchange {
     }
   }
 
-  /** Reads up to `end`, and returns the text before it. Returns undefined if that text has more than `bytesMax` bytes. */
+  /** Reads past the delimiter `end`, and returns the text before it. Returns undefined if the text exceeds `bytesMax`. */
   async #readUntil(end: string, bytesMax: number): Promise<string | undefined> {
     const { input } = this.#stream;
     for (let from = 0; ; await this.#stream.more(this.#deadlineMs)) {

@@ -28,7 +28,7 @@ export interface HttpListenerOptions {
   readonly log: (level: "error" | "warn", line: string) => void;
 }
 
-/** Serves HTTP/1.1 on a port, one request of a connection at a time. The constructor throws the errors of `Net.listen`. */
+/** Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws as `Net.listen` does. */
 export class HttpListener implements StreamOwner {
   readonly clock: Clock;
   readonly held: HeldBytes;
@@ -38,7 +38,8 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * How many more runs of `#closeOverdue` should force a garbage collection. Set when connections have freed much memory.
+   * The number of garbage collections still to force, one per call of `#closeOverdue`. It is set when the connections have
+   * released a lot of memory.
    */
   #collections = 0;
   #isClosing = false;

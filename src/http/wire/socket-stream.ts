@@ -5,7 +5,7 @@ import type { HeldBytes, Holder } from "../../rpc/held-bytes.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "../http-limits.ts";
 import { ByteQueue } from "./byte-queue.ts";
 
-/** The connection has ended, so the request needs no response. */
+/** Thrown when the client's connection has ended. The current request then needs no response. */
 export class ClientGone extends Error {}
 
 export interface StreamOwner {

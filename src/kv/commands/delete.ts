@@ -1,4 +1,4 @@
-/** Deletes one key. The encoded body is: key bytes. */
+/** The command that deletes one key. Its encoded body is the key, prefixed with its length. */
 import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";

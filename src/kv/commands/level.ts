@@ -1,4 +1,4 @@
-/** The body of a `level` command is the new feature level, a u16. Only a leader proposes it, never in a session. */
+/** The body of a `level` command is the new feature level, a u16. Only a leader proposes the command. It has no session. */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { checkLevel, historyLevel } from "../level.ts";

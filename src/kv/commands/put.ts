@@ -10,7 +10,7 @@ import type { State } from "../state.ts";
 export class PutCommand extends CommandHead {
   readonly type = "put";
   readonly key: Bytes;
-  /** A part of the encoded command, not a copy. */
+  /** The value to store. It is a view into the encoded command, not a copy. */
   readonly value: Bytes;
 
   constructor(reader: ByteReader) {

@@ -54,7 +54,7 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // Tombstones must not affect where the scan stops: replicas purge them at different times, and would diverge.
+    // Never stop the scan at a tombstone. Replicas purge tombstones at different times, so their states would diverge.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);

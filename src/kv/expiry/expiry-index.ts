@@ -37,7 +37,7 @@ export class ExpiryIndex {
     return this.#walkFrom;
   }
 
-  /** Throws DecodeError if `row` is neither empty nor a valid key of the expiry index. */
+  /** Sets where the next scan starts. Throws DecodeError if `row` is neither empty nor a valid key of the expiry index. */
   set walkFrom(row: Bytes) {
     this.#firstMs = row.length === 0 ? Number.POSITIVE_INFINITY : timeOfRow(row);
     this.#walkFrom = row;

@@ -18,9 +18,9 @@ import {
 /** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
 /**
- * Events are stored in batches (rows). A new row starts once the current one describes about this many bytes of changed keys
- * and values, or is `rowMsMax` old. Small rows keep automatic compaction precise, because the history's size and age are
- * recorded only at the start of each row.
+ * A new row of events starts when the changed keys and values of the current row total about this many bytes, or when that
+ * row is `rowMsMax` old. Small rows keep automatic compaction precise, because the history's size and age are recorded only
+ * at the start of each row.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -61,7 +61,7 @@ export class EventLog {
   #place: RowPlace = { revision: 0, part: 0 };
   /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** How many revisions have their last event in the buffered `#row`. */
+  /** The number of revisions that end in `#row`, the batch of events that is being filled. */
   #revisions = 0;
   /** The latest revision that has several events. `#begin` uses it to detect that a new row starts in mid-revision. */
   #unfinished = 0;
@@ -86,8 +86,8 @@ export class EventLog {
   }
 
   /**
-   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` restores the count
-   * of bytes that clients have written since the history began. Throws DecodeError if the row is damaged.
+   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` is how many bytes
+   * clients have written since the history began. Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
@@ -116,7 +116,10 @@ export class EventLog {
     this.#add(revision, eventKinds.indexOf(kind) | (isLast ? lastFlag : 0), key, valueBytes);
   }
 
-  /** Writes the buffered row of events to the store, at the current `revision`. Later events may still join that row. */
+  /**
+   * Writes the buffered events to the store as one row, with `revision` as the sequence number. More events may still be
+   * appended to that row.
+   */
   save(revision: number): void {
     if (this.#isSaved) return;
     this.#store.put(eventRowKey(this.#place), this.#row.view(), revision);
@@ -210,7 +213,7 @@ export class EventLog {
   }
 }
 
-/** Returns the number of revisions in a row. Throws DecodeError when the row is damaged. */
+/** Counts the revisions whose events are stored in `row`. Throws DecodeError if `row` is damaged. */
 function countRevisions(row: Bytes): number {
   const reader = new ByteReader(row);
   readRowHead(reader);

@@ -39,7 +39,7 @@ export interface RowPlace {
 }
 
 const format = 1;
-/** The number of bytes in a row before its first event. */
+/** The size of the header that precedes the events in a stored row, in bytes. */
 export const rowHeadBytes = 25;
 /** This bit in an event's kind byte marks the last event of a revision. */
 export const lastFlag = 0x80;

@@ -3,8 +3,8 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { eventPrefix, userKey, userKeysEnd } from "../keys.ts";
 
 /**
- * Configures which history the store keeps: old values of the clients' keys, and events. The store may discard both below
- * the revision passed to `raiseHistoryFloor`. All other rows keep only their current value.
+ * Configures which history the store keeps: events, and old values of the clients' keys. The store may discard history that
+ * is older than the revision passed to `raiseHistoryFloor`. All other rows keep only their current value.
  */
 export const stateRetention: Retention = {
   versioned: { start: userKey(emptyBytes), end: userKeysEnd },

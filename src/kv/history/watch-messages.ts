@@ -40,7 +40,7 @@ import { type EventKind, eventKinds } from "./event-row.ts";
 export interface Selection {
   readonly range: KeyRange;
   readonly kinds: readonly EventKind[];
-  /** Whether each event comes with the record that its key had before. */
+  /** Whether each event includes the key's record from before the change. */
   readonly withPrevious: boolean;
 }
 
@@ -67,7 +67,7 @@ export interface EventPage {
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
-/** The maximum number of `WatchOrder`s in one request. This many block the server's event loop for about 1 ms. */
+/** The maximum number of `WatchOrder`s in one request. A full request blocks the server's event loop for about 1 ms. */
 export const ordersMax = 512;
 /** The maximum number of watches per connection. It keeps one leaky client from taking all watches that a server allows. */
 export const clientWatchesMax = 20_000;

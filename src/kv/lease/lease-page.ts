@@ -10,8 +10,8 @@ import { encodeListedLease } from "./lease-read.ts";
 import { attachedKeyIn, leaseIdBytes, leaseIdIn } from "./lease-rows.ts";
 
 /**
- * Writes one page of leases, or of their keys, as lease-read.ts describes it. `leaseMs` is the current time on the
- * cluster's lease clock.
+ * Writes one page of a list of leases, or of the keys attached to them. lease-read.ts describes the format. `leaseMs` is the
+ * current time on the cluster's lease clock.
  */
 export function writeLeasePage(
   output: ByteWriter,
@@ -54,8 +54,9 @@ export function writeLeasePage(
 }
 
 /**
- * Writes one page of a lease's sorted `keys`, which come from memory. A scan of the store would be unsafe: it could stop at
- * the tombstone of a detached key, and the cursor for the next page would reveal that key to an unauthorized user.
+ * Writes one page of the keys attached to a lease. It takes the sorted `keys` from memory, because a scan of the store
+ * could stop at the tombstone of a key that has left the lease. The cursor for the next page would then reveal that key to
+ * an unauthorized user.
  */
 function writeKeysOfLease(
   output: ByteWriter,

@@ -30,7 +30,7 @@ class HeldLease implements Lease {
   ttlMs: number;
   deadlineMs: number;
   place = 0;
-  /** The attached keys, converted to strings by `nameOf`. Allocated with the first key, to save memory. */
+  /** The attached keys, as strings (see `nameOf`). To save memory, the set is created only when a key is attached. */
   keys: Set<string> | undefined;
   keyBytes = 0;
   /** The cache of `hasOnlyKeysIn`: for each recently checked `set`, how many of this lease's keys are outside of it. */
@@ -52,7 +52,7 @@ class HeldLease implements Lease {
  * that the caller passes. The caller is responsible for checking limits, and for deleting the keys of a lease that ends.
  */
 export class LeaseTable {
-  /** Counters for the metrics, since this process started. They are not replicated. A grant also increments `extended`. */
+  /** Metrics counters since this process started; not replicated. Each `grant` counts as both `granted` and `extended`. */
   readonly counts = { granted: 0, extended: 0, ended: 0 };
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
@@ -224,7 +224,8 @@ function keyOf(name: string): Bytes {
 }
 
 /**
- * Scans the live rows whose key begins with the byte `prefix`. Yields the same iterator each time, positioned on the row.
+ * Scans the rows whose key begins with the byte `prefix`, and skips deleted ones. For each row, it yields the same iterator
+ * object, positioned on that row.
  */
 export function* rowsOf(store: Store, prefix: number): Generator<StoreIterator> {
   const iterator = store.newIterator({ showsDeletions: true });

@@ -8,9 +8,9 @@ import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
 
 /** The latest pending put or deletion of one key in a running transaction. */
 export interface Change {
-  /** The key in the store, with its prefix. */
+  /** The key as the store holds it: the client's key with the prefix that marks clients' data. */
   readonly key: Bytes;
-  /** The same key without the prefix. */
+  /** The key as the client sees it, without the store's prefix. */
   readonly userKey: Bytes;
   /** Undefined when the key is deleted. */
   readonly value: Bytes | undefined;
@@ -118,7 +118,7 @@ export class ChangeBuffer {
     return this.#undo.length;
   }
 
-  /** Rolls back all changes after the first `mark` changes. */
+  /** Rolls back all changes that were made since the caller read `mark` from this buffer. */
   undoTo(mark: number): void {
     while (this.#undo.length > mark) {
       const { key, change } = this.#undo.pop()!;
@@ -166,7 +166,7 @@ export class ChangeBuffer {
     const written: Change[] = [];
     for (const change of this.#changes) {
       const { key, value, lifetime, isNewLife, isStored } = change;
-      // A key that the transaction has both created and deleted has not changed.
+      // Skip a key that the transaction has created and then deleted: the store needs no change.
       if (value === undefined && isStored === false) continue;
       if (value === undefined || (isNewLife && isStored === true)) this.#store.delete(key, this.#revision);
       if (value !== undefined) this.#store.put(key, value, this.#revision, lifetime);

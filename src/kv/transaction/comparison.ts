@@ -123,8 +123,8 @@ export function isValueTrue(
 }
 
 /**
- * Returns whether the relation is true. `order` is negative when the key's property is less than the operand, and positive
- * when it is greater.
+ * Whether `relation` holds between two values. `order` is the result of comparing them: negative if the first is less than
+ * the second, 0 if they are equal, and positive if the first is greater.
  */
 function isRelated(relation: Relation, order: number): boolean {
   switch (relation) {

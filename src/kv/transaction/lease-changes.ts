@@ -10,7 +10,7 @@ interface ChangedLease {
   readonly grantedMs: number;
   readonly keyCount: number;
   readonly keyBytes: number;
-  /** The keys that the transaction has attached, the last one first. */
+  /** A linked list of the keys that the transaction has attached to this lease, newest first. */
   readonly added: AddedKey | undefined;
 }
 

@@ -30,7 +30,7 @@ export const moreMark = 2;
 
 export interface Row {
   readonly key: Bytes;
-  /** Undefined when only keys were asked for. */
+  /** The key's record. Undefined if the operation asked only for keys. */
   readonly record: KeyRecord | undefined;
 }
 

@@ -207,8 +207,8 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Skip the read when no key has an expiry, as is always the case below feature level 3. Older builds never make this
-    // read. If it pushed a transaction over `readBytesMax` only on newer builds, the replicas would diverge.
+    // Read the stored record only if some key has an expiry, which is never so below feature level 3. Older builds do not
+    // read it. If the read exceeded `readBytesMax` only on newer builds, the replicas would diverge.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
@@ -316,8 +316,8 @@ export class TransactionSteps {
 }
 
 /**
- * Returns whether an operation has failed. `status` is never OK here. When a get or a delete finds no key, ErrNoKey is a
- * normal result and no failure.
+ * Returns whether `status`, which is never OK here, means that `operation` has failed. ErrNoKey is a normal result of a get
+ * or a delete, not a failure.
  */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");

@@ -38,8 +38,8 @@ import {
 
 export interface Transaction {
   /**
-   * With true, an operation that fails changes nothing, and the other operations still run. With false, the first failure
-   * makes the whole transaction fail.
+   * If true, an operation that fails changes nothing, and the other operations still run. If false, the first failure makes
+   * the whole transaction fail.
    */
   readonly continuesAfterFailure: boolean;
   readonly comparisons: readonly Comparison[];

@@ -19,8 +19,8 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * Returns the result for a retry of an applied command: normally the original one, `kept`. If that contains data and the
- * user has since lost the permission for the command, returns ErrResultGone instead.
+ * Returns the result for a retry of an applied command. This is normally the original result, `kept`. It is ErrResultGone if
+ * `kept` is a success that contains data, and the user may no longer run the command.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
@@ -28,9 +28,9 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 }
 
 /**
- * Returns the numbers of the users who may lose a permission through `change`, which is not made yet. Their kept results
- * must go: `resultForRetry` sees only the retry, and a user can send a harmless command under the number of the original.
- * A deleted user is not listed, because such a user may send no command at all.
+ * Returns the ids of the users who may lose a permission when `change` is applied. The caller must drop the result data that
+ * is kept for their retries. Otherwise a user could read it by sending a permitted command with the original's sequence
+ * number, because `resultForRetry` checks only the retry. A deleted user can send no command, and is not listed.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

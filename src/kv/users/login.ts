@@ -10,5 +10,8 @@ export interface Login {
   readonly expiresMs?: number | undefined;
 }
 
-/** The login for the servers' own requests. Its reserved id is the largest int32, because larger numbers compare slowly. */
+/**
+ * The login for the servers' own requests. Its `principal` is reserved. It is the largest int32, because the runtime
+ * compares larger numbers more slowly.
+ */
 export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

@@ -28,12 +28,12 @@ export interface Grant {
   readonly lifeMs: number;
 }
 
-/** The users and roles that the caller may see, sorted by name: all for an administrator, else the caller's own. */
+/** Users and roles, sorted by name. An administrator sees all of them. Other users see only themselves and their roles. */
 export interface UsersView {
   readonly isEnabled: boolean;
   /** The name of the caller. Empty without a login. */
   readonly user: string;
-  /** Whether the lists contain all users and roles. */
+  /** True if `users` and `roles` list all that exist, and not only the caller's own. */
   readonly isComplete: boolean;
   /**
    * Whether this node authenticates its peers. If not, anybody can bypass the permissions by connecting as a server.

@@ -62,7 +62,7 @@ export class UserTable {
     return this.#accounts.get(principal)?.user;
   }
 
-  /** Returns the user of a login, or undefined if that user has since been deleted or has changed the password. */
+  /** Returns the logged-in user. Returns undefined if the user was deleted or got a new password after the login. */
   userOf(login: Login | undefined): User | undefined {
     const user = login && this.withPrincipal(login.principal);
     return user?.generation === login?.userGeneration ? user : undefined;
@@ -100,7 +100,7 @@ export class UserTable {
       if (account.user.roles.includes(row.name)) account.rights = undefined;
   }
 
-  /** Removes a user, or a role that no user has. */
+  /** Removes a user or a role. A role may be removed only if no user has it. */
   remove(row: User | Role, revision: number): void {
     this.#store.delete(keyOfUserRow(row), revision);
     this.#bytes -= bytesOf(row);

@@ -150,8 +150,8 @@ export class DurableScan {
   }
 
   /**
-   * Calls `run`, and turns a DecodeError into a CORRUPTION error. The merge does not know which file the damaged record
-   * came from, so the error names the files of the scan.
+   * Calls `run`, and turns a DecodeError into a CORRUPTION error. The error lists files that this scan reads, because it is
+   * unknown which of them holds the damaged record.
    */
   #decoding<T>(run: () => T): T {
     try {

@@ -12,8 +12,9 @@ const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * While installing a copied store, the size limit of each file is 1/32 of the bytes in all earlier files, but at least
- * `tableBytesMax`. The growing limit keeps the file count low: about 110 files for 3 GB if `tableBytesMax` is 8 MiB.
+ * The files of an installed snapshot get larger and larger, so that there are few of them. A file's size limit is the total
+ * size of the earlier files divided by this number, but at least `tableBytesMax`. For example, 3 GB take about 110 files if
+ * `tableBytesMax` is 8 MiB.
  */
 const filePartOfAll = 32;
 

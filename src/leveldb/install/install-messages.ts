@@ -28,8 +28,8 @@ export type InstallOrder =
   | { readonly step: "abandon"; readonly install: number };
 
 /**
- * The worker's progress or failure report while it installs another store's state. Success is reported separately, by
- * `installed` in upkeep-messages.ts.
+ * The worker sends this to report the progress or failure of an install, which replaces the store's whole state. It reports
+ * success with another message: `installed` in upkeep-messages.ts.
  */
 export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }

@@ -9,11 +9,11 @@ import type { InstallOrder, InstallReport, InstallState } from "./install-messag
  * them. They run from the event loop, or during any store method that waits for the worker, such as `flushSealed`.
  */
 export interface InstallHooks {
-  /** The worker has written a chunk of `bytes` bytes and has released its memory. The caller can add the next chunk. */
+  /** Called when the worker has written a chunk of size `bytes` and freed it. The caller can add the next chunk. */
   consumed(bytes: number): void;
   /** The new state has replaced the old one and is durable. The install has ended. */
   installed(): void;
-  /** The rows are damaged. The install has ended, and the store is unchanged. */
+  /** Called if the rows passed to `Install.add` are damaged. The install has ended, and the store is unchanged. */
   refused(error: KvraftError): void;
 }
 

@@ -22,7 +22,7 @@ import type { FoundVersion } from "../read/found-version.ts";
 import { decodeRecord } from "../record.ts";
 import type { RowSink, RowSource } from "../run/row-stream.ts";
 
-/** Largest size of the three varints before a key, in bytes. */
+/** The maximum size of a row's header, in bytes. The header consists of three varints. */
 const rowHeaderBytesMax = 24;
 
 /** A decoded row of a chunk. `key` and `record` point into the chunk's memory and are not copies. */

@@ -2,8 +2,8 @@ import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /**
- * An arena address is an unsigned 32-bit number that combines a chunk's number with a byte offset in that chunk: `chunk
- * << offsetBits | offset`.
+ * An arena address is an unsigned 32-bit number: `chunk << offsetBits | offset`. `chunk` is the number of a chunk, and
+ * `offset` is a byte offset in that chunk.
  */
 export const offsetBits = 20;
 export const offsetMask = (1 << offsetBits) - 1;

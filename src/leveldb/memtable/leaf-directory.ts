@@ -30,7 +30,7 @@ export class LeafDirectory {
     writeWords(this.#words, leaf * keyWords, key, skipped);
   }
 
-  /** Sets the search key for later calls of `compare`. Omits the common key prefix, which is `skipped` bytes long. */
+  /** Sets the search key for later calls of `compare`. Ignores the first `skipped` bytes, the prefix common to all keys. */
   lookFor(key: Bytes, skipped: number): void {
     writeWords(this.#wanted, 0, key, skipped);
   }

@@ -10,7 +10,7 @@ export interface Leaf {
   readonly high: Uint32Array;
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
-  /** Which `LeafSlab` holds this leaf's memory, as a position in the slab list of `MemtableIndex`. */
+  /** The position, in the slab list of `MemtableIndex`, of the `LeafSlab` that holds this leaf's memory. */
   slab: number;
   readonly slabPlace: number;
   count: number;
@@ -57,7 +57,7 @@ export class LeafPool {
   readonly #free: LeafSlab[] = [];
   readonly #slabsMax: number;
 
-  /** Keeps at most `bytesMax` bytes. */
+  /** The pool keeps at most `bytesMax` bytes of free slabs for reuse. */
   constructor(bytesMax: number) {
     this.#slabsMax = Math.floor(bytesMax / slabBytes);
   }

@@ -145,7 +145,7 @@ export class MemtableCursor implements Cursor {
       index.forward(this.#place);
       const address = index.at(this.#place);
       if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // Versions of a key sort from new to old, so searching for version -1 lands after all of them.
+      // The key has many versions, so skip the rest with a search. Versions sort from new to old, so -1 sorts last.
       if (steps === 4) {
         this.#go(index.placeOf(key, -1, -1));
         break;

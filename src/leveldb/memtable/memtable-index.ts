@@ -37,8 +37,8 @@ export class MemtableIndex {
   readonly #leaves: Leaf[] = [];
   readonly #directory = new LeafDirectory();
   /**
-   * Length of the prefix shared by the first keys of all leaves except leaf 0. The binary search over leaves skips this
-   * prefix when it compares keys.
+   * The binary search over leaves compares their first keys. These keys, except that of leaf 0, have a common prefix of this
+   * many bytes, which the search skips.
    */
   #shared = Infinity;
   /** Leaves are allocated in groups (slabs). This is the number of leaves already taken from the newest slab. */
@@ -151,7 +151,7 @@ export class MemtableIndex {
     return { slabs: this.#slabs.map(({ addresses }) => addresses), leaves };
   }
 
-  /** Returns the memory to the pool. Requires that no thread uses it. The index must not be used afterwards. */
+  /** Gives this index's memory back to the pool. No thread may use the index or its memory during or after the call. */
   release(): void {
     this.#pool.give(this.#slabs);
     this.#slabs.length = 0;
@@ -243,7 +243,7 @@ export class MemtableIndex {
     return this.#memory.stamp(address) > stamp || this.#memory.sequence(address) > sequence;
   }
 
-  /** Sets the length of a leaf's common key prefix. For each key, caches the eight bytes that follow the new prefix. */
+  /** Records that all keys of `leaf` share their first `shared` bytes, and caches the next eight bytes of each key. */
   #share(leaf: Leaf, shared: number): void {
     leaf.shared = shared;
     for (let at = 0; at < leaf.count; at++) {
@@ -252,7 +252,7 @@ export class MemtableIndex {
     }
   }
 
-  /** Call when the first key of `leaf` has changed. Refreshes the cached key bytes that the search over leaves compares. */
+  /** Call when the first key of `leaf` has changed. Updates `#directory`, which caches a part of each leaf's first key. */
   #noteFirst(leaf: number): void {
     if (leaf === 0) return;
     const key = this.#firstKeyOf(leaf);

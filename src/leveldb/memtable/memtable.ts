@@ -33,8 +33,8 @@ export interface MemtableParts {
 }
 
 /**
- * Size of the pool for memtable indexes, as a fraction of the pool for keys and values. The fraction assumes small
- * values, where the index takes the largest share.
+ * `MemtablePool` keeps this many bytes for indexes per byte that it keeps for keys and values. The ratio is chosen for
+ * small values, which need the most index memory per byte.
  */
 const leavesPart = 1 / 4;
 
@@ -43,7 +43,7 @@ export class MemtablePool {
   readonly chunks: ChunkPool;
   readonly leaves: LeafPool;
 
-  /** Keeps at most `bytesMax` bytes for keys and values, and a quarter of that for indexes. */
+  /** The pool keeps at most `bytesMax` bytes of memory for keys and values, plus a quarter as much for indexes. */
   constructor(bytesMax: number) {
     this.chunks = new ChunkPool(bytesMax);
     this.leaves = new LeafPool(bytesMax * leavesPart);
@@ -57,8 +57,8 @@ export class MemtablePool {
 }
 
 /**
- * The initial version count of a key that is new to this memtable. It is marked incomplete, because older memtables or
- * runs may hold earlier puts of the key.
+ * The metadata of a key before its first put in this memtable. `isComplete` is false, because older memtables or runs may
+ * hold earlier puts of the key.
  */
 const firstLife = { created: 0, count: 0, isComplete: false };
 
@@ -161,7 +161,7 @@ export class Memtable {
     return this.#stamp;
   }
 
-  /** Adds another reader of the state for which `pin` returned `stamp`. That state must still be pinned. */
+  /** Pins `stamp` once more, for another reader. `stamp` must come from `pin`, and must still be pinned. */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
     assert(place !== -1, "only a pinned stamp is pinned again");
@@ -237,7 +237,7 @@ export class Memtable {
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);
     assert(sequence >= olderSequence, "sequence numbers of a key never go back");
-    // If `older` is a tombstone, this reads a count of 0, so the put creates the key anew.
+    // A tombstone needs no special case: `readLife` gives it the count 0, so the put creates the key anew.
     const life = this.#life;
     this.memory.readLife(older, life);
     if (olderSequence === sequence && life.count > 0) life.count--;

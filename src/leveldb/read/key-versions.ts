@@ -128,7 +128,7 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;
       const { sequence } = cursor;
-      // Two writes with the same sequence number both survive if a flush came between them. Skip the older one.
+      // A key can have two versions with the same sequence number if a flush came between the writes. Skip the older one.
       const version = sequence < this.#previous ? this.#versionAt(cursor) : undefined;
       this.#previous = sequence;
       if (!cursor.nextVersion()) {

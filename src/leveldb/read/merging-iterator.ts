@@ -118,8 +118,8 @@ export class MergingIterator {
   }
 
   /**
-   * Whether the current key is deleted, or was created after the state being read. Can be true only with
-   * `showsDeletions`.
+   * Whether the current key is deleted, or does not exist yet in the state that this iterator reads. Always false without
+   * the option `showsDeletions`.
    */
   isDeleted(): boolean {
     return this.#validCursor().isTombstone();
@@ -167,8 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns when the current key was created, and its total number of versions. `newest`, the metadata read from
-   * `current`, may not count the versions in older memtables and runs, so this method adds them.
+   * Returns the sequence number that created the current key, and the key's total number of versions. Starts with `newest`,
+   * the metadata from the cursor `current`, and adds the uncounted versions from older memtables and runs.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

@@ -18,10 +18,10 @@ export class ShownRow implements MutableLife {
   count = 0;
   lease: string | undefined;
   expires: number | undefined;
-  /** Internal to the store: whether `created` and `count` are final. If not, older memtables or runs may add to them. */
+  /** Internal to the store: whether `created` and `count` are final. If not, they may depend on older memtables or runs. */
   isComplete = false;
 
-  /** Compares the key with another one, as `compareBytes` does. */
+  /** Compares this row's key with `key`, as `compareBytes` does. */
   compareKey(key: Bytes): number {
     return compareRange(this.bytes, this.keyStart, this.keyEnd, key);
   }

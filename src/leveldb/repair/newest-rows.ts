@@ -42,7 +42,7 @@ function runsOf(files: readonly TableFile[]): RunPart[][] {
   return runs;
 }
 
-/** Returns the source with the newest version of the smallest key. */
+/** Returns the source whose current row has the smallest key. If keys are equal, the newest version wins. */
 function firstOf(sources: readonly RowSource[]): RowSource | undefined {
   let first: RowSource | undefined;
   for (const source of sources)

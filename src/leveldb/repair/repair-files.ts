@@ -42,8 +42,8 @@ export class RepairFiles {
   static begin(disk: Disk, folder: string, least: number): RepairFiles {
     const number = disk.list(folder).reduce((most, name) => Math.max(most, numberIn(name) + 1), least);
     const files = new RepairFiles(disk, folder, number);
-    // `undo` gets rid of the new MANIFEST by renaming the old one over it. So if MANIFEST is missing, create an empty
-    // placeholder. A later repair treats an empty MANIFEST like a missing one.
+    // If MANIFEST is missing, create an empty one, because `undo` needs an old MANIFEST to rename over the new one. A later
+    // repair treats an empty MANIFEST like a missing one.
     if (!disk.exists(manifestPath(folder))) replaceFile(disk, folder, manifestName, emptyBytes);
     disk.open(files.#markerPath, "create").close();
     files.#sync();

@@ -43,7 +43,7 @@ export interface Losses {
 export interface RepairReport extends Losses {
   /** False if the repair has found no damage, and has changed nothing. */
   readonly isChanged: boolean;
-  /** The new names of the files that the repair has replaced. Their bytes are unchanged, and no store reads them. */
+  /** The repair keeps each file that it has replaced, unchanged, under one of these new names. No store reads them. */
   readonly keptFiles: readonly string[];
   /** The human-readable report. A repair that changes the store also saves it in the store's folder. */
   readonly text: string;

@@ -16,7 +16,7 @@ export interface OwnerLog {
   names(): string[];
   /** Returns the names of the files with bad sectors. */
   unreadableNames(): string[];
-  /** Returns the writes after `sequence` that are known to be missing. */
+  /** Reports which writes after `sequence` are known to be missing from this write-ahead log. */
   lostWrites(sequence: number): LostWrites[];
   /** Yields the readable writes after `sequence`, in order. */
   writes(sequence: number): Iterable<LoggedWrite>;

@@ -36,8 +36,8 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Blocks copied from a same-named file of a different store pass their own checksums. Only the footer reveals them: it
-  // disagrees with the blocks or with MANIFEST. Salvage nothing from such a file.
+  // Salvage nothing from a file whose footer disagrees with its blocks or with MANIFEST. Its blocks may come from a file of
+  // the same name in another store. Such blocks pass their own checksums, so only the footer reveals them.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];

@@ -10,7 +10,10 @@ export interface AgingBytes {
   readonly bytes: number;
 }
 
-/** Each file has a histogram of when its bytes become garbage. Above this many buckets, the bucket width is doubled. */
+/**
+ * Each file has a histogram that tells when its bytes become garbage. If the histogram gets more than this many buckets,
+ * their width doubles.
+ */
 const groupsMax = 16;
 
 export class AgingCounter {

@@ -8,7 +8,7 @@ const ways = 4;
 const blocksPerFileMax = 2 ** 24;
 
 /**
- * When caching a block would evict another, `admit` does so only once per this many cache misses. A frequently read block
+ * If a new block would evict another one, `admit` caches it on only one in this many cache misses. A frequently read block
  * still gets cached soon, while blocks that are read once rarely cause an eviction.
  */
 const missesPerAdmission = 31;
@@ -78,8 +78,8 @@ export class BlockCache {
   }
 
   /**
-   * Caches a block. `page` is the buffer from `admit` that holds the block. The cache reuses that buffer after evicting the
-   * block, so omit `page` if the caller keeps `rows`.
+   * Caches the block `rows`. `page` is the buffer that holds it, as returned by `admit`. The cache reuses `page` after it
+   * evicts the block, so a caller that keeps `rows` must omit `page`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

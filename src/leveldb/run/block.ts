@@ -131,8 +131,7 @@ export class RowPointer {
   }
 
   /**
-   * Compares the key of the row with `key`: negative if it comes before, 0 if both are equal, positive if it comes
-   * after.
+   * Returns a negative number if this row's key sorts before `key`, 0 if they are equal, and otherwise a positive number.
    */
   compareKey(key: Bytes): number {
     return compareRange(this.bytes, this.keyStart, this.keyEnd, key);
@@ -147,7 +146,7 @@ export class RowPointer {
     return order < 0 || (order === 0 && this.sequence > sequence);
   }
 
-  /** Whether the key of the row is the same as the bytes of `other` in [start, end). */
+  /** Whether this row's key equals the bytes at [start, end) of `other`. */
   hasKeyOf(other: Bytes, start: number, end: number): boolean {
     const { bytes, keyStart } = this;
     const length = end - start;

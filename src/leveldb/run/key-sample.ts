@@ -63,15 +63,15 @@ export function decodeSample(reader: ByteReader): KeySample {
 }
 
 /**
- * Estimates from sampled keys which fraction of the files is garbage (`part`, 0 to 1). Garbage means tombstones written
- * at or before `historyFloor`, and versions overwritten at or before `historyFloor` by a row in a newer file. Only the
- * newest version of a key in each file is considered. Also returns the number of distinct sampled keys.
+ * Estimates from sampled keys which fraction of the files' bytes is garbage (`part`, 0 to 1). A tombstone is garbage if its
+ * sequence number is at most `historyFloor`. A version is garbage if a row in a newer file overwrote it at or before
+ * `historyFloor`. Only a key's newest version in each file counts. `samples` is the number of distinct sampled keys.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /** For each key hash, the last visited file that has the key. Files are visited from new to old. */
+  /** Maps each key hash to the oldest file seen so far that has the key. The loop goes from new files to old ones. */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;
@@ -90,7 +90,7 @@ export function estimateGarbage(
   return { part: total === 0 ? 0 : garbage / total, samples: newer.size };
 }
 
-/** Estimates which fraction of a file's rows was written at or below the history floor, from 0 to 1. */
+/** Estimates the fraction (0 to 1) of a file's rows whose sequence number is at most `historyFloor`. */
 export function passedPart({ sequenceMin, sequenceMax }: FileSample, historyFloor: number): number {
   const part = (historyFloor + 1 - sequenceMin) / (sequenceMax + 1 - sequenceMin);
   return Math.min(1, Math.max(0, part));

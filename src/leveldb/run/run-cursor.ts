@@ -325,8 +325,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * A cheap test whether the run has no key in [start, end). True is certain; false means that there may be one. Unlike a
-   * seek, it does not go on to load the next block, which may hold a value of several MB.
+   * Returns true only if the run certainly has no key in [start, end). It may return false even then. This is cheaper than a
+   * seek: it loads at most the block for `start`, and never the next one, which may hold a value of several MB.
    */
   #hasNothingBetween(start: Bytes, end: Bytes): boolean {
     const at = this.#run.partOf(start);

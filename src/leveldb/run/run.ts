@@ -11,7 +11,7 @@ export interface OpenPart {
   readonly from: Bytes | undefined;
 }
 
-/** A sorted run for readers: open files with ascending ranges of keys that do not overlap. */
+/** A sorted run whose files are open for reading. The files are in key order, and their key ranges do not overlap. */
 export class Run {
   readonly id: number;
   readonly parts: readonly OpenPart[];

@@ -42,8 +42,8 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` is the key prefix of rows that expire with old history. The writer tracks
-   * their size, to estimate how much space a later merge can free.
+   * `number` is the file's number. `dropped` gives the key prefix of the rows that the store discards with old history. The
+   * writer tracks the size of these rows, to estimate how much space a later merge can free.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));

@@ -109,7 +109,7 @@ export class Table {
   get(key: Bytes, sequence: number, fillCache = true): StoredVersion | undefined {
     try {
       const version = this.#find(key, sequence, fillCache);
-      // Called only to validate the record's header here, where an error can still name the file.
+      // `isTombstoneRecord` throws if the record's header is damaged. Call it here, where the error can still name the file.
       if (version !== undefined) isTombstoneRecord(version.record);
       return version;
     } catch (thrown) {

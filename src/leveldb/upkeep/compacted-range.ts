@@ -23,7 +23,10 @@ export interface CompactedRange {
 /** The worker's progress on one `compactRange` request. */
 export interface Compaction {
   readonly range: CompactedRange;
-  /** Number of runs when the compaction started. It ignores runs flushed later, so that it ends even under steady writes. */
+  /**
+   * The number of runs when the compaction started. The compaction ignores newer runs, so that steady writes cannot keep it
+   * from ending.
+   */
   runs?: number;
   /** Whether the merge of the files inside `range` has been started. */
   hasMerge?: boolean;

@@ -67,23 +67,23 @@ class HeapEntry {
   }
 }
 
-/** The newest version of the current key in one source. */
+/** The newest version of the current key in one input of the merge. */
 interface NewestInLayer extends MutableLife {
-  /** The number of the source; 0 is the newest source. */
+  /** The number of the merge input that holds this version; 0 is the newest input. */
   readonly layer: number;
   readonly sequence: number;
   readonly isTombstone: boolean;
 }
 
-/** The merge's progress within a key that has several versions. Such a key may take more than one `step`. */
+/** The state of merging one key that has several versions. Merging them may take several calls of `step`. */
 interface OpenKey {
-  /** The key being merged. It is a copy, because the merge's inputs overwrite their buffers as they advance. */
+  /** A copy of the key being merged. The merge's inputs overwrite their own buffers as they advance. */
   readonly key: Bytes;
-  /** The history floor for this key; Infinity if only the newest version is kept. */
+  /** The merge keeps the versions that reads at or above this sequence number can see. Infinity keeps only the newest. */
   readonly floor: number;
   /**
-   * `below[n]` summarizes the key in all merge inputs older than input n: when it was created, and how many versions it
-   * had. This is needed because a record may count only the versions in its own input.
+   * `below[n]` holds the key's creation sequence number and version count, taken from all merge inputs older than input n.
+   * The merge needs them because a record in input n may count only the versions in that input.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */
@@ -93,8 +93,8 @@ interface OpenKey {
 }
 
 /**
- * A merge of sources. The constructor takes the sources, newest first. Each `step` merges all versions of one key, or a
- * part of them if there are many.
+ * Merges sorted sources of rows, which the constructor takes newest first. Each `step` merges the versions of one key. A key
+ * with many versions takes several steps.
  */
 export class Merge {
   readonly #rules: MergeRules;
@@ -223,7 +223,7 @@ export class Merge {
     return { key: copyBetween(bytes, start, end), floor, below, previous: Infinity, waiting: [] };
   }
 
-  /** Merges up to `versionsPerStepMax` further versions of the key `open`. Returns how many it consumed. */
+  /** Merges up to `versionsPerStepMax` more versions of the partly merged key `open.key`. Returns how many it consumed. */
   #continueKey(sink: RowSink, open: OpenKey): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];

@@ -47,7 +47,7 @@ export class RunBuild {
     return this.#writer.outputs;
   }
 
-  /** Returns the next key; undefined if all keys were merged. */
+  /** Returns the first key that has not been merged yet, or undefined if all keys were merged. */
   nextKey() {
     return this.#merge.nextKey();
   }

@@ -3,8 +3,8 @@ import { agedBytes } from "../run/aging.ts";
 import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.ts";
 
 /**
- * Garbage is estimated from a sample of about one key in 256. With fewer sampled keys than this, that estimate is
- * unreliable, and `hiddenAtWorst` is used instead.
+ * The minimum number of sampled keys for a reliable estimate of garbage. About one key in 256 is sampled. With fewer
+ * samples, the estimate assumes the worst case (`hiddenAtWorst`).
  */
 const samplesMin = 16;
 /**
@@ -43,8 +43,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Estimates the bytes that newer runs have overwritten, when there are too few sampled keys. Assumes the worst case, that
- * all runs have the same keys: only the largest run and the versions above the history floor are live.
+ * Estimates how many bytes newer runs have overwritten. This is the fallback for too few sampled keys. It assumes the worst
+ * case: all runs have the same keys, so only the largest run and the versions above the history floor are live.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

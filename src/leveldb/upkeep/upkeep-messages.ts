@@ -8,7 +8,7 @@ import type { CompactedRange } from "./compacted-range.ts";
 
 /** Options of the worker: the thread that writes and merges the files of a store (upkeep.ts). */
 export interface UpkeepOptions extends Retention {
-  /** A file that has at least this many bytes gets no more rows. Large merges use a higher limit. */
+  /** The worker finishes a table file once the file reaches this many bytes. Large merges use a higher limit. */
   readonly tableBytesMax: number;
   /** If there are more runs (sorted sets of rows on disk) than this, the worker merges some of them. */
   readonly runsMax: number;
@@ -39,7 +39,7 @@ export type UpkeepOrder =
        */
       readonly historyFloor: number;
     }
-  /** Remove a file. MANIFEST does not name it, and its last reader has released it. */
+  /** Remove a file that is not listed in MANIFEST and has no readers left. */
   | { readonly kind: "remove"; readonly number: number }
   /** Merge all rows of the range into one run. The worker answers with "compacted". */
   | { readonly kind: "compact"; readonly range: CompactedRange }

@@ -313,5 +313,5 @@ export class UpkeepThread {
 const waitMs = 1000;
 /** The store assumes that the disk hangs if its worker makes no progress for this many periods of `waitMs` in a row. */
 const idleWaitsMax = 5;
-/** How long `close` waits for a worker whose disk hangs. */
+/** How long `close` waits for the worker thread to end if the disk seems to hang, in ms. */
 const hangingEndMs = 100;

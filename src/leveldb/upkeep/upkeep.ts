@@ -42,13 +42,13 @@ const keysPerStepMax = 1_000_000;
 /** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
 /**
- * With few writes, all runs are merged when the files take more than this many times the size of the live data. This
- * threshold is lower than `spaceRatioBusy`, because a merge in a quiet store delays few writes.
+ * Under low write load, all runs are merged when the files take more than this many times the size of the live data. This
+ * ratio is lower than `spaceRatioBusy`, because a merge then delays only a few writes.
  */
 const spaceRatioResting = 1.1;
 /**
- * While the store has too much garbage, merges must process this many bytes for each byte flushed before the next flush
- * may start. This throttles writes.
+ * Throttles writes while the store has too much garbage. After a flush of n bytes, the next flush waits until merges have
+ * processed n times this many bytes.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -375,8 +375,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // Subtract this step's work from the merge work that the next flush must wait for. `readBytes` counts only fully
-    // consumed input files and may be 0, so use the bytes written if that number is larger.
+    // The next flush waits until merges have processed `#mergeFirstBytes`, so subtract this step's bytes. Use the larger of
+    // the bytes read and written, because `readBytes` counts only fully consumed input files and may be 0.
     const writtenBytes = bytesOf(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;
@@ -471,7 +471,7 @@ export class Upkeep implements WorkerService {
     this.#incoming = undefined;
   }
 
-  /** Completes an install: cancels all flushes and merges, and writes a MANIFEST that lists only the files of `incoming`. */
+  /** Replaces the store's content: cancels all flushes and merges, and writes a MANIFEST with only `incoming`'s files. */
   #replace(incoming: InstallBuild, { sequence, applied, historyFloor = sequence }: InstallState): void {
     this.end();
     this.#flushes.length = 0;
@@ -487,7 +487,8 @@ export class Upkeep implements WorkerService {
   // ---- Updating MANIFEST ----
 
   /**
-   * Syncs the folder entries of the new files in `build`, then writes `manifest` as MANIFEST and reports it to the store.
+   * Writes `manifest` as MANIFEST, and reports it to the store. If `build` has new files, syncs the folder first, so that
+   * their names are durable.
    */
   #install(
     manifest: Manifest,

@@ -19,8 +19,8 @@ export interface AdmissionOptions {
   readonly send: (nodeId: NodeId, bootId: string, message: BootMessage) => boolean;
   readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when this node stops accepting Raft messages from a peer's process that has probably exited, or has been
-   * refused. Raft must forget that peer's replication progress.
+   * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has
+   * probably exited. Raft must forget that peer's replication progress.
    */
   readonly ended: (nodeId: NodeId) => void;
   /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
@@ -36,7 +36,7 @@ export interface AdmissionOptions {
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/** While a peer's new process waits for the previous one to exit, this node pings the previous one this often, in ms. */
+/** The interval, in ms, at which this node pings a peer's old process while the new process waits for it to exit. */
 const askEarlierEveryMs = 250;
 /** When `Admission` remembers more nodes than this, it forgets those that are neither connected nor members. */
 const nodesMax = 256;
@@ -62,8 +62,8 @@ interface Applicant {
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * The earlier boots that the peer has yet to confirm, by boot id. Members have seen these boots, so a data folder
-   * without a record of one is a copy or was rolled back.
+   * The peer's earlier boots (process starts) that it must still find in its data folder, by boot id. Members have seen
+   * these boots. If the folder lacks one of them, the folder is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
   /** The members that have not yet replied to the `ask-member` request about this peer. */
@@ -136,7 +136,7 @@ export class Admission {
     const { applicant } = node;
     const isAsked =
       applicant?.phase === "earlier" ? node.admitted?.boot.id === id : applicant?.start.boot.id === id;
-    // The process has reconnected. A request to it may have been lost with the old connection, so make the retry due now.
+    // If this node awaits a reply from the process that reconnected, ask again at once: the request may have been lost.
     if (applicant !== undefined && isAsked) {
       applicant.askedAtMs = Number.NEGATIVE_INFINITY;
       applicant.hasEarlierAnswered = true;
@@ -248,8 +248,8 @@ export class Admission {
   }
 
   /**
-   * Keeps a peer's new process waiting while its previous process still answers pings. Either the previous one exits
-   * soon, or the two run on copies of one folder and the operator must stop one.
+   * Makes a peer's new process wait while the peer's previous process still answers pings. The previous process may be
+   * about to exit. If not, the two processes run on copies of one data folder, and the operator must stop one of them.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { clock, send, isConnected, silenceMs } = this.#options;
@@ -343,14 +343,14 @@ export class Admission {
   }
 
   /**
-   * Called when a peer's latest boot in the replicated state may have changed. Repeats the check that the peer's data
-   * folder was not rolled back.
+   * Checks again that a peer's data folder was not rolled back. Called when the state machine may have recorded another boot
+   * (process start) of that peer.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // A recorded boot that is newer than the admitted process means that the peer has restarted, not that it was rolled
-    // back. The new process is checked when it connects.
+    // Skip the check if the replicated boot is newer than the boot that this node has admitted. The peer has then restarted,
+    // and was not rolled back. Its new process is checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -368,8 +368,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // Ask the newly admitted peer for its records of every other node: they may reveal a rollback that this node has
-    // missed. Skip applicants before the phase `members`, because `#askMembers` will ask about them later.
+    // Ask the newly admitted peer what it has recorded about the other nodes, in case this node has missed a rollback. Skip
+    // a node whose admission has not reached the phase `members`: `#askMembers` will ask about it later.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);

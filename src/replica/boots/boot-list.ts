@@ -25,7 +25,7 @@ const headerBytes = 16;
 const bootBytes = 12;
 
 export class BootList {
-  /** The boot of this process: the number of this start, and its random id. */
+  /** Identifies the current start of the server, by a serial number and a random id. */
   readonly boot: Boot;
   readonly #file: DiskFile;
 
@@ -94,7 +94,7 @@ export class BootList {
     file.sync();
   }
 
-  /** Whether the list holds a start of the node with this number and this id. */
+  /** Whether this list contains `boot` (one start of the server). Both the number and the id must match. */
   holds(boot: Boot): boolean {
     if (boot.number < 1 || boot.number > this.boot.number) return false;
     return readBoot(this.#file, boot.number) === boot.id;
@@ -102,7 +102,7 @@ export class BootList {
 
   /**
    * Whether the path `folder` still leads to the data folder that this process opened. Returns false if the folder was
-   * removed, moved or replaced. Disk errors other than NOT_FOUND prove nothing, so they return true.
+   * removed, moved or replaced. Returns true after a disk error other than NOT_FOUND, because such an error proves nothing.
    */
   isIn(disk: Disk, folder: string): boolean {
     try {

@@ -27,11 +27,11 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * What this node remembers of one other node:
+ * What this node remembers of one peer:
  *
- * - `boot`: the last start of that node whose Raft messages this node has accepted
- * - `term`: the highest term in which it has voted, campaigned, led or accepted entries
- * - `index`: it had the log up to this index on its disk, and these entries are committed
+ * - `boot`: the peer's last start from which this node has accepted Raft messages
+ * - `term`: the highest term in which the peer has voted, campaigned, led or accepted entries
+ * - `index`: the peer had the log up to this index on its disk, and these entries are committed
  */
 interface Known {
   boot: Boot | undefined;
@@ -56,7 +56,7 @@ const fileName = "admitted";
 const magic = 0x4441_564b;
 const version = 2;
 const versionOldest = 1;
-/** The file `admitted` holds two copies (slots) of its data, which are overwritten in turn. This is the size of one. */
+/** The size of one slot of the file `admitted`. The file has two slots for its data, which are overwritten in turn. */
 const slotBytes = 8192;
 /**
  * The maximum number of peers in the file `admitted`: twice the size of the largest cluster. This many records always fit
@@ -76,7 +76,7 @@ export class BootMemory {
   #logBatch: number;
   /** Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. */
   #lastBatch: () => number = () => 0;
-  /** Pending callbacks of `whenDurable`. Each `run` is called when `#durable` reaches its `noted`. */
+  /** Pending callbacks of `whenDurable`. Each callback runs when the first `noted` changes are on disk (see `#durable`). */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;

@@ -1,6 +1,6 @@
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 
-/** One member's records of a peer. The peer's process is checked against them to detect a rolled-back data folder. */
+/** What a member remembers of a peer. The member uses it to detect that the peer runs on a rolled-back data folder. */
 export interface Remembered {
   /**
    * The peer's latest boot that passed this member's checks. Earlier boots need not be kept: a data folder that lists this
@@ -9,14 +9,14 @@ export interface Remembered {
   readonly admitted: Boot | undefined;
   /** The peer's latest boot as recorded in the replicated state. */
   readonly replicated: Boot | undefined;
-  /** The highest term in which the node voted, campaigned, led or accepted entries, as far as this member knows. */
+  /** The highest term in which the peer voted, campaigned, led or accepted entries, as far as this member knows. */
   readonly term: number;
-  /** The node has acknowledged the log up to this index, and the log is committed up to there. */
+  /** All log entries up to this index are committed, and the peer has acknowledged them. */
   readonly index: number;
 }
 
 export type BootProblem =
-  /** A member remembers this start of the node, but the data folder of the checked process has no record of it. */
+  /** A member remembers the peer's start `boot`, but the peer's data folder does not list it. */
   | { readonly kind: "boot"; readonly boot: Boot }
   /** The peer started with a lower term or log index (`found`) than it is known to have reached before (`remembered`). */
   | { readonly kind: "term"; readonly remembered: number; readonly found: number }
@@ -48,7 +48,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** Whether a data folder whose latest boot is `own` could list the boot `other`: `other` must be older, or equal `own`. */
+/** Whether the boot `other` can be in a data folder whose latest boot is `own`. True if `other` is `own` or is older. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

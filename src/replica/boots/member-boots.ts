@@ -26,7 +26,7 @@ export interface MemberBootsOptions {
   readonly driver: () => Driver;
   readonly silenceMs: number;
   readonly isMember: (nodeId: NodeId) => boolean;
-  /** Returns `host:port` of a member, or the id of a node that is no member. */
+  /** Returns a node's name for messages: its `host:port` if it is a member, otherwise its node id. */
   readonly nameOf: (nodeId: NodeId) => string;
   readonly links: ProcessLinks;
   /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
@@ -36,15 +36,15 @@ export interface MemberBootsOptions {
 }
 
 /**
- * The most entries in `#waitNotices`, `#toldProcesses` and `#refusalNotices`. Without a limit, processes with invented
- * node ids could fill the memory or flood the log.
+ * The maximum size of each of `#waitNotices`, `#toldProcesses` and `#refusalNotices`. Without a limit, processes with
+ * invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** A refused process has this many milliseconds to read the reason before its connections are closed. */
 const hangUpAfterMs = 100;
 /**
- * The log indexes that peers have acknowledged are saved to disk every this many ticks. Saving more often would slow down
- * the syncs of the Raft log.
+ * The interval, in ticks, at which this node saves the log indexes that peers have acknowledged. Saving more often would
+ * slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 
@@ -66,16 +66,14 @@ export class MemberBoots {
   readonly #waitNotices = new Set<NodeId>();
   /** The peer processes, by boot id, that this node has refused and has already notified of the reason. */
   readonly #toldProcesses = new Set<string>();
-  /** Peers whose `refused` message is already logged. Used to warn only once per peer. */
+  /** The peers whose `refused` message has already caused a warning. Each peer causes only one warning. */
   readonly #refusalNotices = new Set<NodeId>();
   /** Rate-limited loggers for warnings and for information, so that forged handshakes cannot flood the log. */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /**
-   * The last term in which this node, as the leader, ran `#propose` to record the members' boots in the replicated state.
-   */
+  /** The last term in which this node, as the leader, completed `#propose`, which records the members' process starts. */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -103,8 +101,8 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Returns the refusal to send to a connecting peer process that has failed the data folder checks. If the result is
-   * undefined, the caller must report the connection with `met`.
+   * Called when a peer's process connects. If it has failed the data folder checks, returns the refusal to send to it.
+   * Otherwise returns undefined, and the caller must then call `met`.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -189,9 +187,9 @@ export class MemberBoots {
   }
 
   /**
-   * Returns true if a message may be sent now. A granted vote or an acknowledgement of entries is delayed until the
-   * receiver's term is saved to disk, and then passed to `later`. The saved term lets this node detect a later rollback of
-   * the receiver's data folder.
+   * Returns true if `message` may be sent now. Before this node grants a vote or acknowledges entries, it saves the
+   * receiver's term to disk, so that it can detect a rollback of the receiver's data folder. If that term is not durable
+   * yet, returns false, and calls `later` with the message once it is.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -200,11 +198,11 @@ export class MemberBoots {
     return false;
   }
 
-  // ---- time ----
+  // ---- Periodic work ----
 
   /**
-   * Called after each run of the driver. On a leader, records how far each follower has acknowledged the log. If the boots
-   * in the replicated state have changed, checks the peers again for rolled-back data folders.
+   * Called after each turn of the driver's loop. A leader records how far each follower has acknowledged the log. If the
+   * replicated list of boots has changed, this node checks its peers again for rolled-back data folders.
    */
   turn(): void {
     const { raft, machine } = this.#options;
@@ -219,8 +217,8 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Advances the checks of peers' new processes, and saves what is known of the peers to
-   * disk. A leader also replicates the latest start of each member.
+   * Called several times a second. Continues to check the peers' new processes, and saves this node's records of the peers
+   * to disk. A leader also proposes a command that records each member's latest boot.
    */
   tick(): void {
     this.#warnings.check();
@@ -305,8 +303,8 @@ export class MemberBoots {
   }
 
   /**
-   * Sends a peer's process the reason why this node refuses it, and then disconnects it. The peer may have no other way to
-   * learn the reason: with outdated addresses in its folder, it cannot dial this node.
+   * Tells a refused peer process why this node refuses it, and then disconnects it. The peer may be unable to connect and
+   * ask for the reason, because its data folder may hold an outdated address of this node.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;

@@ -37,7 +37,7 @@ export class ProcessLinks {
     this.#accepted = accepted;
   }
 
-  /** Sends to exactly this process. Returns false when there is no connection with it. */
+  /** Sends `message` only to the process `bootId` of the node `nodeId`. Returns false if that process is not connected. */
   send(nodeId: NodeId, bootId: string, message: BootMessage): boolean {
     const write = (body: ByteWriter) => encodeBootMessage(body, message);
     return (

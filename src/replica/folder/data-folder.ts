@@ -184,8 +184,9 @@ export class DataFolder {
 export type Condemned = "state" | "boots";
 
 /**
- * Opens the folder, and makes it a new node if it is empty. `isJoining`: the server was started with `--join`. `level`:
- * the highest feature level that the server supports; a backup with a higher level is refused.
+ * Opens the data folder. If it is empty, initializes it for a new node. `isJoining` is true if the server was started with
+ * `--join`. `level` is the highest feature level that the server supports. Throws if the folder was restored from a backup
+ * with a higher level.
  */
 export function openDataFolder(
   env: Env,
@@ -384,7 +385,7 @@ function checkIdentity(config: ServerConfig, identity: FolderIdentity): void {
     );
 }
 
-/** Checks that the log has the last entry that the store has applied. */
+/** Throws if the Raft log lacks the last entry that the store has applied. */
 export function checkApplied(log: Persister, store: LevelDB, dataDir: string): void {
   const problem = appliedProblem(log, store);
   if (problem !== undefined) throw corruptLog(dataDir, problem);

@@ -105,8 +105,8 @@ export function isStarted(identity: FolderIdentity): identity is Identity {
 }
 
 /**
- * Returns undefined when the folder has no identity. Throws KvraftError: CORRUPTION for damaged bytes, FORMAT for an
- * unknown version.
+ * Reads a data folder's identity file. Returns undefined if the file does not exist. Throws KvraftError: CORRUPTION for
+ * damaged bytes, FORMAT for an unknown version.
  */
 export function readIdentity(disk: Disk, folder: string): FolderIdentity | undefined {
   const bytes = disk.read(`${folder}/${fileName}`);

@@ -27,21 +27,23 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/** The leader checks for revisions to compact this many times per minute (`History.leastMs`). Each check reads the store. */
+/**
+ * How many times per `History.leastMs` (one minute) the leader looks for revisions to compact. Each time it reads the store.
+ */
 const looksPerLeast = 12;
-/** Readers of old revisions can postpone their compaction by at most this many minutes (units of `History.leastMs`). */
+/** Readers can delay the compaction of old revisions by at most this multiple of `History.leastMs` (one minute). */
 const heldLeasts = 10;
 /** Once the history exceeds its size limit (`History.bytes`) by this factor, even revisions in use are compacted. */
 const heldBytesFactor = 2;
 /**
- * After an election, the leader treats all revisions as in use for this many minutes (units of `History.leastMs`). It
- * cannot know which revisions clients are reading until they have reconnected.
+ * A new leader treats all revisions as in use for this fraction of `History.leastMs` (one minute). It cannot know which
+ * revisions clients are reading until they have reconnected.
  */
 const newLeaderLeasts = 0.5;
 
 /**
- * Decides how many old revisions the cluster keeps. The leader proposes the command `compact`, which makes a later
- * revision the oldest one that can be read. All members then free the space of older values and events.
+ * Decides how many old revisions the cluster keeps. The leader proposes the command `compact`, which raises the oldest
+ * readable revision. All members then free the space of older values and events.
  */
 export class HistoryCompaction {
   /** The revisions that clients are reading on this node. */
@@ -68,8 +70,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Adds to an outgoing heartbeat reply the oldest revision that clients are reading here, so that the leader keeps it.
-   * Does nothing at feature level 1, which has no such field.
+   * Sets `revisionInUse` in an outgoing heartbeat reply, so that the leader keeps the oldest revision that this node's
+   * clients are reading. Does nothing at feature level 1, which has no such field.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;

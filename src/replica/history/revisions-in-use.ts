@@ -20,7 +20,7 @@ export class RevisionsInUse {
     this.#partMs = useMs / parts;
   }
 
-  /** Records that a client has read a page at this revision. */
+  /** Records that a client has read one page of a range at `revision`. */
   note(revision: number): void {
     this.#advance();
     const at = this.#part % parts;

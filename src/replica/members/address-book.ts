@@ -5,7 +5,7 @@ import { peerAddressIn } from "./profile.ts";
 
 /** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
-  /** The outdated address that this note overrides. The note is ignored once the list of members has a different one. */
+  /** The member's outdated address in the list of members. Once the list has another address, this `Note` is ignored. */
   readonly listed: string;
   readonly address: string;
   /**

@@ -1,7 +1,7 @@
 import type { Progress } from "../../raft/progress.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 
-/** A learner may become a voter when it is at most this many log entries behind. It can catch up on that many quickly. */
+/** A learner may become a voter when it is at most this many log entries behind. Such a gap closes quickly. */
 const learnerLagEntriesMax = 5_000;
 /**
  * A learner may become a voter when its log is at most this many bytes behind. The limit is twice `windowBytesMax`,
@@ -12,7 +12,7 @@ const learnerLagBytesMax = 2 * windowBytesMax;
 /** The progress of a learner, as the leader knows it. */
 export interface LearnerProgress {
   readonly progress: Pick<Progress, "state" | "match" | "isHeard"> | undefined;
-  /** The number of entries that the learner may lack, and about how many bytes they take. */
+  /** How far the learner is behind, as far as the leader knows: in entries (`lag`) and in estimated bytes (`lagBytes`). */
   readonly lag: number;
   readonly lagBytes: number;
   /** How much of a snapshot the leader has sent to the learner. Undefined if no transfer is in progress. */

@@ -81,8 +81,8 @@ function problemOf(members: Members, { promote, remove, replace }: ChangeMembers
 }
 
 /**
- * Returns an error text if the request names a member by an address that it no longer has. The operator may mean whichever
- * member has that address now.
+ * Returns an error text if the request gives an outdated address for a member. Such a request is ambiguous: the operator may
+ * mean another member that has this address now.
  */
 function problemOfAddress(members: Members, { nodeId, address }: NamedMember): string | undefined {
   const found = members.list.find((member) => member.nodeId === nodeId);

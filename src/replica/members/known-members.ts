@@ -39,7 +39,7 @@ export class KnownMembers {
     return this.#options.raft.configuration as Members;
   }
 
-  /** The members in the applied state. Throws a KvraftError when they cannot be read. */
+  /** The list of members that the state machine has stored. Throws a KvraftError when it cannot be read. */
   get stored(): Members {
     return storedMembers(this.#options.machine, this.#options.dataDir);
   }
@@ -83,13 +83,13 @@ export class KnownMembers {
     return isNew;
   }
 
-  /** Undoes `dialSource`. Called when the snapshot is installed, because the list of members in it now says whom to dial. */
+  /** Undoes `dialSource`. Called once a snapshot is installed: its list of members now determines which peers to dial. */
   forgetSource(): void {
     this.#source = undefined;
   }
 }
 
-/** Returns the members in the applied state. Throws a KvraftError when they cannot be read. */
+/** Returns the member list that the state machine has stored. Throws a KvraftError if the list cannot be read. */
 export function storedMembers(
   { configuration }: Pick<StateMachine, "configuration">,
   dataDir: string,

@@ -24,7 +24,7 @@ export interface MemberAddressesOptions {
   readonly announcedAddress: (nodeId: NodeId) => string | undefined;
   /** Returns the client address (`host:port`) that a node announced when it dialled this node, or undefined. */
   readonly announcedClientAddress?: (nodeId: NodeId) => string | undefined;
-  /** Called when the address to dial has changed for a member. */
+  /** Called when the address at which this node dials a member has changed. */
   readonly changed: () => void;
 }
 
@@ -105,7 +105,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Notes that a dial has not found the node at this address. `found` is the node that answered instead, if one did.
+   * Called when this node has dialled `address` and has not reached `nodeId`. `found` is the node that answered instead, if
+   * any.
    */
   missed(nodeId: NodeId, address: string, found: NodeId | undefined): void {
     if (found !== undefined) this.met(found, address);
@@ -123,7 +124,7 @@ export class MemberAddresses {
 
   /**
    * Returns the addresses that `MemberSearch` should probe, or none if all members are connected. They come from the
-   * settings and the list of members, without this node's current address and those that it already dials.
+   * settings and the list of members, except this node's current address and the addresses that it already dials.
    *
    * Example: this node and another member have swapped their addresses. Then the other member is at the former address
    * of this node, which the list of members still has.

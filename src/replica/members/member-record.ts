@@ -31,7 +31,7 @@ export type MemberRole = "voter" | "incoming" | "outgoing" | "learner";
 export interface MemberRecord extends Profile {
   readonly nodeId: NodeId;
   readonly role?: MemberRole;
-  /** Fields that a newer build has written, with their bytes unchanged. */
+  /** The encoded fields that only a newer build knows. This build writes them back unchanged. */
   readonly laterFields?: Bytes;
 }
 

@@ -18,7 +18,7 @@ export interface MemberSearchOptions {
 const everyMs = 500;
 
 /**
- * Searches for members that this node cannot find. Example: all members were moved at once. Then the list of members
+ * Searches for the new addresses of unreachable members. Example: all members have moved at once. Then the list of members
  * has only old addresses, and only the configuration files of the servers name the new ones.
  *
  * The search dials each possible address and sends a hello, the first message on a connection. The hello has the

@@ -31,8 +31,8 @@ export interface Members extends Configuration {
 }
 
 /**
- * `Members.removed` keeps this many nodes. A node that was removed earlier is treated as unknown when it connects, and is
- * not informed of its removal.
+ * `Members.removed` lists at most this many nodes: those that were removed last. If any other removed node connects, it is
+ * treated as unknown, and is not told of its removal.
  */
 const removedMax = 64;
 const version = 4;

@@ -20,7 +20,7 @@ export function withLearner(members: Members, nodeId: NodeId, profile: Profile):
   return membersOf([...members.list, { nodeId, ...profile, role: "learner" }], members.removed);
 }
 
-/** Returns the same members, one of them with a new profile (addresses, name and level). */
+/** Returns a copy of `members` in which the member `nodeId` has the given `profile` (addresses, name and feature level). */
 export function withProfile(members: Members, nodeId: NodeId, profile: Profile): Members {
   const list = members.list.map((member): Member => {
     if (member.nodeId !== nodeId) return member;

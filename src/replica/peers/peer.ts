@@ -26,8 +26,8 @@ export interface PeerOptions {
   /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
-   * The number and id of this process start, and the term and last log index that it found on disk. Sent in each
-   * handshake, so that peers can detect a rolled-back data folder.
+   * This node's current boot (its number and id), and the term and last log index that the node found on disk at startup.
+   * Sent in each handshake, so that peers can detect a rolled-back data folder.
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
@@ -35,13 +35,13 @@ export interface PeerOptions {
   readonly chance: Chance;
   readonly log: (line: string) => void;
   /**
-   * Called for each message from the peer on a connection that this node has dialled. Throws a DecodeError when the
-   * message is wrong.
+   * Called for each message that the peer sends on a connection that this node has dialled. The callback throws a
+   * DecodeError if the message is invalid.
    */
   readonly message?: (from: NodeId, bootId: string, frame: Frame) => void;
   /**
    * Called when the peer has accepted a connection that this node has dialled. Returns whether this node may use the
-   * connection. The default is yes.
+   * connection. Without this callback, the node may always use it.
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
@@ -62,8 +62,8 @@ export interface PeerOptions {
    */
   readonly gone?: (nodeId: NodeId, address: string) => void;
   /**
-   * Called when a dial has not found the node at this address. `found` is the node that answered instead, if one did.
-   * Never called while a method of `Peers` runs.
+   * Called when this node has dialled `address` and has not found `nodeId` there. `found` is the node that answered instead,
+   * if any. Never called while a method of `Peers` runs.
    */
   readonly missed?: (nodeId: NodeId, address: string, found: NodeId | undefined) => void;
   /**
@@ -72,8 +72,8 @@ export interface PeerOptions {
    */
   readonly removed?: (text: string) => void;
   /**
-   * Called when the peer refuses a dial, because the cluster uses commands or formats (a level) that this build does
-   * not support. This node goes on dialling, so this may be called again. Never called while a method of `Peers` runs.
+   * Called when the peer refuses a connection because this node's build does not support the cluster's feature level. This
+   * node keeps dialling, so this may be called again. Never called while a method of `Peers` runs.
    */
   readonly tooOld?: (text: string) => void;
 }
@@ -143,7 +143,7 @@ export class Peer {
     return true;
   }
 
-  /** Closes each established connection if the boot id of the process at its other end satisfies `matches`. */
+  /** Closes each established connection to this peer if `matches` returns true for the boot id of the remote process. */
   hangUp(matches: (bootId: string) => boolean, text: string): void {
     for (const purpose of ["control", "bulk"] as const) {
       if (!this.#isVerified[purpose] || !matches(this.#boots[purpose])) continue;

@@ -91,8 +91,8 @@ export class Peers {
   }
 
   /**
-   * Called when a peer has dialled this node, which proves that its process runs. Prevents the late failure of an earlier
-   * dial from being mistaken for the peer's exit.
+   * Called when a peer has dialled this node, which proves that the peer is running. If an earlier dial to the peer fails
+   * after this call, this node does not conclude that the peer has exited.
    */
   cameBack(nodeId: NodeId): void {
     this.#peers.get(nodeId)?.cameBack();

@@ -4,7 +4,7 @@ import type { Replica } from "../../replica/replica.ts";
 /** A missing leader or unreachable member is logged after this many ms. A normal election or restart takes less time. */
 const absentMsMax = 5_000;
 
-/** Counts leader changes. Logs one warning per outage if there is no leader, or a member is unreachable, for too long. */
+/** Counts leader changes. Warns once per outage if the cluster stays without a leader or a member stays unreachable. */
 export class ClusterWatch {
   /** The number of terms in which this node has known a leader. */
   leaderChanges = 0;

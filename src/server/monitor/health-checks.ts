@@ -11,14 +11,14 @@ export interface HealthCheck {
   readonly reason: string;
 }
 
-/** /readyz fails if this node's data may be stale by more than this many ms, and by more than two election timeouts. */
+/** /readyz fails if this node's data may be staler than this many ms or two election timeouts, whichever is longer. */
 const ageMsMax = 5_000;
 /** /livez fails once the log or the store has been stalled for this many ms, because a restart is then worth trying. */
 const hopelessStallMs = 60_000;
 
 /**
- * Runs the checks of /livez, whose failure asks for a restart. They cover only this node's log and store, because a restart
- * cannot fix problems of other members.
+ * Runs the checks of /livez. A failed check means that the server should be restarted. The checks cover only this node's log
+ * and store, because a restart cannot fix problems of other members.
  */
 export function liveChecks(node: Node | undefined): HealthCheck[] {
   return (["log", "store"] as const).map((part) => {

@@ -58,8 +58,8 @@ export class Monitor {
   }
 
   /**
-   * Returns the node after running its stall detection. Right after an event loop stall, a health probe may be handled
-   * before the periodic detection runs, and would otherwise miss the stall.
+   * Checks the node for stalls, and returns the node. Without this check, a health probe could miss an event loop stall
+   * that has just ended, because the periodic check may not have run yet.
    */
   #checkedNode(): Node | undefined {
     const node = this.#options.node();

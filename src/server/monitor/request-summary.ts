@@ -1,7 +1,7 @@
 import { bucketBoundsMs } from "../../lib/histogram.ts";
 import type { RequestMeter } from "../../service/request-meter.ts";
 
-/** The requests that a server has answered since its start. */
+/** Statistics about the requests that a server has answered since it started. */
 export interface RequestSummary {
   readonly reads: number;
   readonly writes: number;

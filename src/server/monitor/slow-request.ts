@@ -5,7 +5,7 @@ import type { RequestGroup } from "../../service/request-meter.ts";
 type Stage = readonly [name: string, endMs: number];
 
 /**
- * Returns the log line for slow requests that were answered at `nowMs`. The line has no key, because keys may be secret.
+ * Returns the log line for slow requests that were answered at `nowMs`. It omits their keys, which may be secret.
  *
  *     slow put from 10.0.0.7:4711 (native): 812 ms = queue 2 + log sync 803 + quorum 6 + apply and reply 1; requests: 3
  */

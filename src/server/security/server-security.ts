@@ -48,7 +48,7 @@ export class ServerSecurity {
   readonly #log: (level: LogLevel, line: string) => void;
   /** The connections that this server has dialled, each with the id of the node that answered. */
   readonly #dialled = new Map<Link, string>();
-  /** The settings whose files currently fail to reload, each with the error message and how often in a row it occurred. */
+  /** For each setting whose files fail to reload: the error message, and how many consecutive reloads gave that error. */
   readonly #problems = new Map<string, { readonly text: string; readonly count: number }>();
   #server: Guarded | undefined;
   #timer: Timer | undefined;
@@ -191,8 +191,8 @@ export class ServerSecurity {
       const before = this.#problems.get(setting);
       const count = before?.text === error.message ? before.count + 1 : 1;
       this.#problems.set(setting, { text: error.message, count });
-      // When polling, log only the second failure in a row. The first may just mean that the operator has replaced a
-      // certificate, but not yet its key.
+      // A periodic reload logs an error only when it occurs for the second consecutive time. A single failure may just mean
+      // that the operator has replaced a certificate, but not yet its key.
       if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
       return false;
     }

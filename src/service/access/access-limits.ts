@@ -10,9 +10,9 @@ export const hashesMax = 128;
 export const addressHashesMax = 16;
 /** Logins with the same user name and IP address are checked one at a time. At most this many may wait behind the first. */
 export const followingLoginsMax = 64;
-/** Logins are throttled only after more than this many wrong passwords in a row, because people mistype. */
+/** This many consecutive wrong passwords cause no delay, because people mistype. Further ones throttle the logins. */
 export const freeFailures = 2;
-/** How long logins are first blocked after too many wrong passwords, in ms. Each further wrong password doubles the time. */
+/** After too many wrong passwords, logins are blocked for this many ms. Each further wrong password doubles the time. */
 export const delayMsMin = 250;
 /**
  * The longest time for which logins are blocked after wrong passwords, in ms. It limits one IP address to about 3,000

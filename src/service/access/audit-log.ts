@@ -43,7 +43,9 @@ export class AuditLog {
     if (this.admitsAnother()) this.record({ event: "refusal", ...fields });
   }
 
-  /** Rate-limits the records that anonymous clients can trigger. Call once per record; false means "drop the record". */
+  /**
+   * Counts a record that an anonymous client can trigger. Returns false if it exceeds the rate limit and must be dropped.
+   */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;
     if (!hasRoom) this.#omitted++;

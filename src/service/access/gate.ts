@@ -50,10 +50,10 @@ export class Gate {
     return isStranger && !isPermitted(request, noRights) ? this.#refuse(asker, request, noRights) : undefined;
   }
 
-  /** Returns the author to write into a command that `refusalOf` has just permitted. */
+  /** Returns the fields that identify the sender of a command. Call it right after `refusalOf` has permitted the command. */
   authorOf(login: Login | undefined): Author {
-    // With authentication enabled, `nobody` has an outdated `permissionRevision`. That makes the state machine check the
-    // command's permissions again when it applies the command.
+    // Without a login, return the anonymous author. If authentication is enabled, its `permissionRevision` of 0 is outdated,
+    // so the state machine checks the permissions again when it applies the command.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,

@@ -92,15 +92,15 @@ export class Logins {
     });
   }
 
-  /** Returns the users and roles that the asker may see. The answer is linearizable unless `isStale` is set. */
+  /** Calls `done` with the users and roles that `asker` may see. The answer is linearizable unless `isStale` is set. */
   view(asker: Asker, isStale: boolean, done: (view: UsersView | Problem) => void): void {
     const { service, users, checksPeers } = this.#options;
     const answer = (isCurrent: boolean) => {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // If the client has a login, check it as for `status`, which requires a valid one. Otherwise a client with an expired
-      // login would silently get the answer for anonymous clients.
+      // If the client has logged in, apply the permission rule of `status` requests, which refuses an expired login.
+      // Otherwise a client with an expired login would silently get the answer for anonymous clients.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

@@ -90,8 +90,8 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // While a digest is cached, the right password succeeds even with a full queue, so "busy" reveals a wrong guess. Drop
-      // the digest. Otherwise an attacker could keep the queue full and test guesses without any throttling.
+      // Drop the cached digest of the user's password. With it, the right password succeeds even when the queue is full, so
+      // "busy" reveals a wrong guess. An attacker could keep the queue full and test guesses without any throttling.
       if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }

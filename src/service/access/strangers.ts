@@ -39,7 +39,7 @@ export class Strangers {
     return true;
   }
 
-  /** Closes the connections that have had no valid login for `loginMsMax`. Does its work once a second at most. */
+  /** Closes the connections that have been without a valid login for `loginMsMax`. Checks at most once a second. */
   sweep(eachClient: EachClient): void {
     const nowMs = this.#clock.monotonicMs();
     if (!this.#gate.isEnabled || nowMs - this.#sweptAtMs < 1000) return;

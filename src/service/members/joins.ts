@@ -108,9 +108,9 @@ export class Joins {
   }
 
   /**
-   * Returns why a member's address change is refused, or undefined if it is allowed. While the member is connected, only the
-   * address from its handshake is allowed. Otherwise a second server, started from a copy of the member's data folder, could
-   * displace the real member.
+   * Returns why a member's address change is refused, or undefined if it is allowed. A connected member may change only to
+   * the address that it announced in its handshake. Without this rule, a server started from a copy of the member's data
+   * folder could displace the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
     const announced = this.#options.announcedAddress(member.nodeId);

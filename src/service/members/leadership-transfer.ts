@@ -34,8 +34,8 @@ export function transferLeadership(
     replies.refuse(replyTo, "ErrMembers", text);
     return true;
   };
-  // Called when this node does not lead any more. If the client wanted any other leader (`noId`), the request has succeeded.
-  // If it wanted the node `to`, the outcome is unknown, because a third node may lead now.
+  // Called when this node has lost the leadership. If the client named no successor (`noId`), the request has succeeded.
+  // Otherwise the outcome is unknown, because a node other than `to` may lead now.
   const lost = () =>
     to === noId
       ? replies.answer(replyTo, "OK")

@@ -43,7 +43,7 @@ export class PendingRequests {
   /** Answers the requests whose outcome is known now. */
   settle(): void {
     if (this.#pending.length === 0) return;
-    // The array is emptied first, because `settle()` may add another pending request.
+    // Empty `#pending` before the loop, because `request.settle()` may add a new request to it.
     for (const request of this.#pending.splice(0)) if (!request.settle()) this.#pending.push(request);
   }
 

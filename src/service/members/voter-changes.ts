@@ -21,12 +21,11 @@ export interface VoterChangesOptions extends MemberProgressOptions {
 }
 
 /**
- * Handles the requests of operators that make learners voters, or remove members.
+ * Handles an operator's requests to promote learners or to remove members.
  *
  * 1. `start` waits up to `answerMsMax` for heartbeat responses, to check that the future voters are alive.
  * 2. `#change` checks the request against the current members and those responses, and proposes the joint configuration.
- * 3. ConfigurationChanges proposes the final configuration. The request is answered when the final configuration is
- *    committed.
+ * 3. ConfigurationChanges proposes the final configuration. The request is answered when that is committed.
  */
 export class VoterChanges {
   readonly #options: VoterChangesOptions;
@@ -75,15 +74,18 @@ export class VoterChanges {
     this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
   }
 
-  /** Whether `isHeard` (has responded) is true for every learner to be promoted, and for a majority of the future voters. */
+  /**
+   * Whether enough members have responded, according to `isHeard`. The change needs every learner that it promotes, and a
+   * majority of the future voters.
+   */
   #hasEnough(change: VoterChange, isHeard: IsHeard): boolean {
     const after = afterJoint(withVoters(this.#options.members(), change)).incoming;
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
   /**
-   * Whether it is worth waiting for the responses that a membership change needs. True if every learner to be promoted, and
-   * a majority of the future voters, were active recently.
+   * Whether enough members are likely to respond for `change` to go ahead. True if the leader has recently heard from every
+   * learner to be promoted, and from a majority of the future voters.
    */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;

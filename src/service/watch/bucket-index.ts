@@ -8,7 +8,7 @@ const prefixBytesMax = 128;
 /** All `Bucket`s of watchers whose key prefix has `length` bytes, indexed by the hash of the prefix. */
 interface Table {
   readonly length: number;
-  /** True if these buckets watch exact keys instead of prefixes, so that longer keys do not match. */
+  /** True if a changed key must equal the watched key. False if it only has to begin with the watched prefix. */
   readonly isWhole: boolean;
   readonly buckets: Map<number, Bucket>;
 }

@@ -31,7 +31,7 @@ export class EventPages {
     this.#recent = recent;
   }
 
-  /** Returns a page without events. */
+  /** Returns an empty page, which says that there are no more events up to the revision `upTo`. */
   empty(upTo: number): EventPage {
     if (this.#empty.upTo !== upTo) this.#empty = { events: [], upTo };
     return this.#empty;

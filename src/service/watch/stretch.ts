@@ -12,7 +12,7 @@ export class Stretch {
   /** The last revision whose events were loaded. */
   readonly upTo: number;
   readonly #from: number;
-  /** The serial number of the newest `Bucket` when the events were loaded. None were collected for buckets created later. */
+  /** The number of the newest `Bucket` when this object was created. `#events` has no events for newer buckets. */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();
 

@@ -22,7 +22,7 @@ export const objectBytes = 128;
  * events with short keys.
  */
 export const stretchBytes = 256 * 1024;
-/** The time budget, in ms, for caching the values that watchers may still need before a compaction discards them. */
+/** Before a compaction discards old values, the server spends about this many ms at most to cache them for watchers. */
 export const preserveMs = 10;
 /** How often `Watches.sweep` cleans up, in ms. A cached event is dropped when it is one to two such intervals old. */
 export const sweepEveryMs = 1_000;
@@ -37,7 +37,10 @@ export const sweepsPerProgress = 5;
  */
 export const crowdMin = 32;
 export const restMs = 10;
-/** The cache of event pages (`SharedPages`) is cleared at this size. Encoded copies of the pages about double its memory. */
+/**
+ * The cache of event pages (`SharedPages`) is cleared when it reaches this many bytes. It uses about twice as much memory,
+ * because it also holds encoded copies of the pages.
+ */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
  * How long, in ms, a page of events built for one up-to-date watcher may be reused for further watchers. This is about the

@@ -106,7 +106,7 @@ class Notices {
   requestCount = 0;
   readonly #shared: Shared;
   readonly #markDirty: WatchRequestsOptions["markDirty"];
-  /** An encoded page of events, buffered so that more watches can share its message. `#ids` lists its recipients. */
+  /** An encoded page of events for the watches in `#ids`. It is buffered so that one message can serve several watches. */
   #page: Bytes | undefined;
   #ids: number[] = [];
 

@@ -13,7 +13,10 @@ export interface WatchSink extends Asker {
    * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
    */
   page(page: EventPage): void;
-  /** Answers `Watches.askProgress`. Called right after `page`; that page's `upTo` is the revision the watch has reached. */
+  /**
+   * Called in reply to `Watches.askProgress`, right after a call of `page`. The field `upTo` of that page is the revision
+   * that the watch has reached.
+   */
   progress(): void;
   /** Called when the service refuses or terminates the watch. The sink gets no further calls. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;

@@ -266,7 +266,7 @@ export class Watches implements HistoryListener {
     if (oldest < revision) revisionsInUse.note(oldest);
   }
 
-  // ---- calls of the state machine ----
+  // ---- Methods that the state machine calls ----
 
   changed(revision: number, kind: EventKind, key: Bytes): void {
     const buckets = this.#index.find(key);
@@ -280,8 +280,8 @@ export class Watches implements HistoryListener {
     try {
       this.#pages.preserve(revision);
     } catch (error) {
-      // Ignore a store error, because it must not stop the compaction. A watcher whose values could not be cached fails
-      // later with ErrCompacted.
+      // Ignore a failed read of the store, so that the compaction can go on. A watcher that needs a value that `preserve`
+      // could not cache fails later with ErrCompacted.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -311,7 +311,7 @@ export class Watches implements HistoryListener {
     }
   }
 
-  /** Ends the batching delay (`restMs`) for all waiting watchers at once, so that they stay in step and can share pages. */
+  /** Wakes all watchers that wait for events to accumulate (`restMs`). Waking them together lets them share pages. */
   readonly #endRest = (): void => {
     this.#rest = undefined;
     while (this.#resting.first !== undefined) this.#enqueue(this.#resting.first);
@@ -330,7 +330,7 @@ export class Watches implements HistoryListener {
     this.#options.driver.schedule();
   }
 
-  /** Sends the next page of a watcher if that is possible, and moves the watcher to its next queue. */
+  /** Sends the watcher its next page of events, if possible. Then moves the watcher to the queue for its new state. */
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
@@ -385,7 +385,7 @@ export class Watches implements HistoryListener {
     for (const { all } of this.#sources.values()) for (const watcher of all) visit(watcher);
   }
 
-  // ---- refusals and ends ----
+  // ---- Refusing and ending watches ----
 
   #refusalOf(source: Source, { range: { start, end } }: Selection, from: number): Ending | undefined {
     const { machine, limits } = this.#options;
