@@ -21,5 +21,8 @@ export const membersMax = 64;
 export const snapshotPieceBytes = 256 * 1024;
 /** A snapshot download pauses when this many received pieces are waiting for the store to write them. */
 export const snapshotPiecesAheadMax = 4;
-/** A small store flushes its memtable at this many bytes, to save memory. Larger stores use larger memtables. */
-export const memtableBytesMin = 8 * 1024 * 1024;
+
+/** Returns the size at which a node with little data flushes its memtable. `bytesMax` is `limits.memtableBytes`. */
+export function firstMemtableBytes(bytesMax: number): number {
+  return Math.max(8 * 1024 * 1024, Math.floor(bytesMax / 8));
+}

@@ -41,7 +41,7 @@ import { ownProfile, peerAddressIn } from "./members/profile.ts";
 import { Peers } from "./peers/peers.ts";
 import { decodeMessage } from "./peers/raft-messages.ts";
 import { Quota } from "./quota.ts";
-import { memtableBytesMin } from "./replica-limits.ts";
+import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
@@ -155,7 +155,7 @@ export class Replica {
       ...stateRetention,
       createIfMissing: true,
       memtableBytesMax: config.limits.memtableBytes,
-      memtableBytesMin,
+      memtableBytesMin: firstMemtableBytes(config.limits.memtableBytes),
       report: (line) => options.log("info", line),
       failed: options.failed,
     });
