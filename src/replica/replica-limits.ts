@@ -1,4 +1,5 @@
 /** Fixed limits of a replica that several files share. */
+import { defaultLimits } from "../config/config.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
 
 /** The most bytes of unacknowledged entries in flight to one follower: enough to keep a fast network busy for a few ms. */
@@ -24,5 +25,6 @@ export const snapshotPiecesAheadMax = 4;
 
 /** Returns the size at which a node with little data flushes its memtable. `bytesMax` is `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  return Math.max(8 * 1024 * 1024, Math.floor(bytesMax / 8));
+  // An operator who raises the limit wants fewer flushes, and has the memory for that.
+  return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

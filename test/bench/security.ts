@@ -35,7 +35,7 @@ interface Subject {
 }
 
 async function start(mode: "plain" | "tls" | "users"): Promise<Subject> {
-  // With this memtable a store rarely writes a file during the run. That work would be charged to a random round.
+  // With this memtable no store writes a file during the run. That work would be charged to a random round.
   const limits = { memtableBytes: "1GiB" };
   const cluster = await Cluster.start({
     limits,
