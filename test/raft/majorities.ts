@@ -1,4 +1,5 @@
 import { assert } from "../../src/lib/assert.ts";
+import { KvraftError } from "../../src/lib/error.ts";
 import type { Raft } from "../../src/raft/raft.ts";
 import type { Configuration, EntryId } from "../../src/raft/types.ts";
 import { alwaysMeet } from "./dumb-quorum.ts";
@@ -68,5 +69,11 @@ function describe({ incoming, outgoing, learners }: Configuration): string {
 function holds(raft: Raft, { index, term }: EntryId): boolean {
   const { firstIndex, last } = raft.getState();
   if (index < firstIndex) return true;
-  return index <= last.index && raft.entries(index, 0)[0]!.term === term;
+  try {
+    return index <= last.index && raft.entries(index, 0)[0]!.term === term;
+  } catch (error) {
+    // The simulator may have damaged this log. The error must not reach the other node that is running now.
+    if (error instanceof KvraftError && error.code === "CORRUPTION") return false;
+    throw error;
+  }
 }

@@ -10,6 +10,7 @@ export interface SilentWorld {
   readonly core: readonly SimMachine[];
   readonly clients: readonly SimClient[];
   readonly electionMaxMs: number;
+  readonly hasUsers: boolean;
   readonly loop: EventLoop;
   /** Whether a node leads, and all nodes that can have its whole state do. */
   isRecovered(): boolean;
@@ -44,7 +45,8 @@ export function checkLastSilence(world: SilentWorld, { between, forMs }: LastSil
   loop.runFor(1);
   for (const [from, to] of links) net.heal(from, to);
   const nodesMsMax = electionsMax * electionMaxMs + nodesSlackMs;
-  const clientsMsMax = clientsBackMsMax + (between === "clients" ? 0 : nodesMsMax);
+  const clientsMsMax =
+    clientsBackMsMax + (world.hasUsers ? loginMsMax : 0) + (between === "clients" ? 0 : nodesMsMax);
   if (between !== "clients")
     loop.until(`nodes recover after ${forMs} ms of silence between ${between}`, nodesMsMax, isRecovered);
   loop.until(`clients recover after ${forMs} ms of silence between ${between}`, clientsMsMax, () =>
@@ -64,3 +66,5 @@ const electionsMax = 3.2;
 const nodesSlackMs = 300;
 /** The time limit for clients whose servers have recovered. */
 const clientsBackMsMax = 1000;
+/** A client logs in on each new connection, which takes two round trips on the slowest network. */
+const loginMsMax = 160;

@@ -490,6 +490,7 @@ export class Simulation implements Observer {
     this.trace.add("── all is well, and the network falls silent");
     const world = {
       ...{ net, core, clients, loop: this.#loop, electionMaxMs: plan.timings.electionMaxMs },
+      hasUsers: plan.guests !== undefined,
       isRecovered: () => this.#isConverged(core),
       probe: (client: SimClient) => this.#probe(client, 0),
     };
