@@ -66,5 +66,5 @@ const electionsMax = 3.2;
 const nodesSlackMs = 300;
 /** The time limit for clients whose servers have recovered. */
 const clientsBackMsMax = 1000;
-/** A client logs in on each new connection, which takes two round trips on the slowest network. */
-const loginMsMax = 160;
+/** A client may log in on a follower and then on the leader. This allows five round trips of the slowest network. */
+const loginMsMax = 400;
