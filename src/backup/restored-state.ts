@@ -28,7 +28,7 @@ const clockAheadMs = bornAheadMsMax + 1;
 /** Returns the revision at which the restored cluster begins. Throws INVALID_ARGUMENT when it would be too high. */
 export function restoredRevision({ revision }: Pick<Backup, "revision">): number {
   const restored = revision + revisionsAhead;
-  // The new cluster must have room for at least `revisionsAhead` writes: each one raises the revision by 1.
+  // Each write raises the revision by 1. Make sure that it stays a safe integer for at least `revisionsAhead` writes.
   if (restored + revisionsAhead <= Number.MAX_SAFE_INTEGER) return restored;
   throw new KvraftError(
     "INVALID_ARGUMENT",

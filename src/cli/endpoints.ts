@@ -20,7 +20,7 @@ export interface Endpoints {
   readonly clusterId?: string | undefined;
   /** Where the servers were configured, for messages: `--endpoints`, `KVRAFT_ENDPOINTS`, a file, or `the default`. */
   readonly source: string;
-  /** Absent without TLS. */
+  /** The TLS settings for connecting to the servers. Absent if TLS is off. */
   readonly tls?: ClientTlsConfig;
 }
 

@@ -30,7 +30,7 @@ export interface Comparable<Operand> {
  * A range without keys counts as one missing key. So `compare.createdOf("a").is(0)` says that "a" does not exist.
  */
 export const compare = {
-  /** Compares the value byte by byte. */
+  /** Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. Values are compared byte by byte. */
   valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
     return comparable(keys, (asked, operand) => ({
       ...asked,

@@ -74,7 +74,7 @@ export class LeaderSearch {
   #leaderNamedBy: ClientEnd | undefined;
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
-  /** The number of answers received through a forwarding member. It paces the attempts to reconnect to the leader. */
+  /** Counts answers from a forwarding member. After every `detourAnswersPerDial` of them, the client dials the leader. */
   #detourAnswers = 0;
   /** How many times in a row a server has refused a request and named itself as the leader. */
   #selfNamed = 0;

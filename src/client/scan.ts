@@ -54,7 +54,7 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   #request: Bytes | undefined;
   /** The page after `#rows`, if the client has requested it already. */
   #ahead: Promise<RowPage<Row> | undefined> | undefined;
-  /** Whether the program waits for the next page. */
+  /** Whether the caller is waiting for the next page. If not, an error in prefetching that page is ignored. */
   #isAwaited = false;
   #turning: Promise<void> | undefined;
 

@@ -403,7 +403,7 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
 }
 
-/** Settles the promise of a write with the result that the servers have decided. */
+/** Resolves or rejects the promise of a write, according to the status in the server's answer. */
 function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);

@@ -199,7 +199,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   }
 
   /**
-   * Runs the write `send` once all earlier reads have settled. Copy keys and values before calling this method, because
+   * Calls `send` to write, after all earlier reads have settled. Copy keys and values before calling this method, because
    * the user may modify their buffers during the wait.
    */
   async #write(send: () => Promise<unknown>): Promise<void> {

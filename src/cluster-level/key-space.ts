@@ -49,7 +49,7 @@ export function keyAfter(key: Bytes): Bytes {
   return Buffer.concat([key], key.length + 1);
 }
 
-/** Returns a view of the bytes from the offset `from` on. */
+/** Wraps `bytes` in a Buffer without copying, and skips the first `from` bytes. */
 export function asBuffer(bytes: Bytes, from = 0): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset + from, bytes.length - from);
 }

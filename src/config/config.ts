@@ -30,7 +30,10 @@ export interface SecurityConfig {
   readonly tls?: TlsConfig;
   /** Mutual TLS between the members. */
   readonly peerTls?: TlsConfig;
-  /** Paths of the shared secrets that authenticate members to each other. A server uses the first, but accepts any. */
+  /**
+   * The files with the shared secrets that authenticate members to each other. A server authenticates itself with the first
+   * secret, and accepts any of them from its peers.
+   */
   readonly clusterKey?: readonly string[];
 }
 

@@ -175,7 +175,7 @@ export class Mapping {
    *
    * - the flag, the variable or the line of the file that sets the key
    * - for an absent key, the line of the mapping
-   * - for an absent key without a file, the environment variable that can set the key
+   * - for an absent key when there is no configuration file, the environment variable that can set the key
    */
   lineOf(key: string): Place {
     const path = this.pathOf(key);

@@ -66,7 +66,7 @@ interface Place extends Linked<Place> {
   readonly session: Session;
 }
 
-/** The encoded record of a session that has changed; undefined when the session has ended. */
+/** A change of one session. `record` is the session's new encoded state, or undefined if the session has ended. */
 export interface SessionChange {
   readonly name: string;
   readonly record: Bytes | undefined;

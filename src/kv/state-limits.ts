@@ -80,7 +80,7 @@ export const renewalsMax = 1024;
 export const expireCountMax = 4096;
 /** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */
 export const expireBytesMax = 4 * 1024 * 1024;
-/** The maximum number of users. It bounds the work of deleting a role, which may rewrite every user without a pause. */
+/** The maximum number of users. Deleting a role may rewrite all users' records, and blocks the event loop meanwhile. */
 export const usersMax = 4096;
 /** At most this many roles exist. Every replica holds them in memory. */
 export const rolesMax = 4096;
@@ -90,7 +90,7 @@ export const userBytesMax = 1024 * 1024;
 export const userRolesMax = 32;
 /** The maximum number of permissions per role. It bounds the cost of changing a role, which rewrites the whole list. */
 export const rolePermissionsMax = 256;
-/** The state keeps the ids of this many recent `kvraft auth reset` commands, so that a retry is not applied twice. */
+/** The maximum length of the start or end key of a permission's range, in bytes. It keeps permission checks fast. */
 export const boundBytesMax = 1024;
 /** The state machine remembers this many recent `kvraft auth reset` ids, so that it does not apply a reset twice. */
 export const resetsKept = 16;

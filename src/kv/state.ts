@@ -7,7 +7,7 @@ import type { Store } from "./store.ts";
 import type { UserChange } from "./users/user-change.ts";
 import { UserTable } from "./users/user-table.ts";
 
-/** Callbacks through which the state machine reports changes of users and denied commands to the audit log. */
+/** Callbacks for the audit log. The state machine calls them when users or roles change, and when it denies a command. */
 export interface UsersListener {
   /** Users or roles have changed. `author` is the name of the user who sent the command, if there is one. */
   changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
@@ -27,7 +27,7 @@ export interface State {
   level: number;
   /** The revision of the database. It grows by 1 with each command that changes a key. An empty database has revision 1. */
   revision: number;
-  /** Records which keys each revision has changed. The recording starts at feature level 2. */
+  /** The oldest revision that can be read. */
   compactRevision: number;
   /** The history of which keys each revision has changed. Recorded from feature level 2 on. */
   readonly events: EventLog;

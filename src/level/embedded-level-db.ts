@@ -51,8 +51,8 @@ export interface Range {
 }
 
 /**
- * The maximum size of a batch, in bytes. A batch goes into one memtable whole, even a nearly full one, so a huge batch
- * could exceed what the memtable can address.
+ * The maximum size of a batch, in bytes. A batch is never split between memtables, so a huge batch could overflow the
+ * address space of a nearly full memtable.
  */
 const batchBytesMax = 128 * 1024 * 1024;
 
@@ -200,8 +200,8 @@ export class LevelDB {
   }
 
   /**
-   * Flushes the write buffer, and frees the space of deleted and overwritten values from `begin` to `end`. Both are
-   * included, and null or undefined means no limit. Throws as `write` does.
+   * Flushes the write buffer, and frees the space of deleted and overwritten values for the keys from `begin` to `end`,
+   * inclusive. A bound that is null or undefined means no limit. Throws as `write` does.
    */
   compactRange(begin?: Data | null, end?: Data | null): void {
     try {

@@ -7,7 +7,7 @@ import type { Compression } from "./run/table-layout.ts";
 export interface LevelDBOptions {
   /** Creates the store if it does not exist. Default: false. */
   readonly createIfMissing?: boolean;
-  /** Throws EXISTS if the store exists. Default: false. */
+  /** If true, `open` throws EXISTS when the store already exists. Default: false. */
   readonly errorIfExists?: boolean;
   /**
    * Whether `open` reads and checks every row, so that it finds damage at once. If false, a damaged block is detected

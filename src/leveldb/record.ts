@@ -250,7 +250,7 @@ export function valueStart(bytes: Bytes, offset: number): number {
   return (flags & expiryFlag) === 0 ? at : afterVarint(bytes, at);
 }
 
-/** Returns the offset after `created` and `count` of the record at `offset`. */
+/** Skips the header and the fields `created` and `count` of the record at `offset`. Returns the offset after them. */
 function afterLife(bytes: Bytes, offset: number): number {
   return afterVarint(bytes, afterVarint(bytes, offset + headerBytes));
 }

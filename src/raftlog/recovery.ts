@@ -207,7 +207,7 @@ export class LogScan {
       throw damageError(segment.path, 0, "the hard state of the segment before", "another one");
   }
 
-  /** Reads the next batch, which must have this number. Returns false when the next bytes are not a complete batch. */
+  /** Reads the next batch, and checks that its number is `number`. Returns false if no complete batch follows. */
   #batch(segment: StoredSegment, reader: BatchReader, number: number): boolean {
     const isWhole = reader.next();
     const header = reader.header;

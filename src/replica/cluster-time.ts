@@ -80,7 +80,7 @@ export class ClusterTime {
    */
   #leaseMs = 0;
   #atMs = 0;
-  /** The monotonic time, in ms, before which the lease clock will not pause. A cached result of `#stopsAtMs`. */
+  /** The lease clock keeps running at least until this monotonic time, in ms. A cached result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
    * `#progressAtMs` is the last time (monotonic, in ms) at which the applied index had advanced or nothing was left to

@@ -87,7 +87,7 @@ export class DriverMeter {
     this.#unsynced = undefined;
   }
 
-  /** Called on each run of the driver, before it applies entries. Records the latency of newly committed log writes. */
+  /** Called each time before the driver applies entries. Records how long each newly committed log write took to commit. */
   applyBegins(): void {
     this.turns++;
     const nowMs = this.#clock.monotonicMs();

@@ -315,7 +315,7 @@ export class Driver {
 
   /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
   flushStore(): void {
-    // Do not flush while a snapshot is being installed. The next start finds either the old or the new state, complete.
+    // Do not flush while a snapshot is being installed. A restart finds either the whole old state or the whole snapshot.
     if (this.#isInstalling) return;
     this.#options.store.flushSealed();
     if (this.#appliedIndex === this.#sealedIndex) return;

@@ -2,8 +2,9 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns the median of the voters' clock offsets (wall clock minus the cluster's lease clock). The current offset,
- * `presentMs`, stands in for unknown ones. Of two middle values, the one nearer to `presentMs` is returned.
+ * Returns the median of the voters' clock offsets (wall clock minus the cluster's lease clock). If a voter's offset is
+ * unknown, uses `presentMs`, the cluster's current offset. With an even number of voters, returns the middle value that is
+ * nearer to `presentMs`.
  */
 export function medianOffset(
   configuration: Configuration,

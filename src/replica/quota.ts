@@ -103,8 +103,9 @@ export class Quota {
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // If more old revisions were discarded, flush and then compact the whole store. Automatic compaction is not enough: it
-    // estimates garbage from a sample of the keys, and can overlook a few large values.
+    // If the history floor has risen since this method last compacted the store, flush and compact the whole store.
+    // Automatic compaction is not enough: it estimates garbage from a sample of the keys, and can overlook a few large
+    // values.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

@@ -68,9 +68,7 @@ export interface AcceptedConnections extends AcceptedPeers {
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
   /** Returns the peer address (`host:port`) that a process announced when it dialled this node. */
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /**
-   * Returns the `host:port` at which clients can reach a process. The process announced it when it dialled this node.
-   */
+  /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /** Returns the highest feature level that a peer's process supports. Undefined if it has not dialled this node. */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
@@ -276,7 +274,7 @@ export class Replica {
     }
   }
 
-  /** Stops the replica after a fault, without storing the applied state. */
+  /** Stops the replica after a fault. Closes the store without flushing it. */
   abandon(): void {
     this.#halt();
     this.store.close();

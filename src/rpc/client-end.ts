@@ -225,7 +225,7 @@ export class ClientEnd {
     this.#connection.roundTrips = roundTrips;
   }
 
-  /** Starts to connect, unless there is a connection or a running dial. `onConnected` or `onDialFailed` gets the outcome. */
+  /** Dials the server, unless already connected or dialling. Reports the outcome to `onConnected` or `onDialFailed`. */
   connect(timeoutMs = this.#connectTimeoutMs): void {
     assert(this.#closed === undefined, "a closed end is not dialled");
     this.#dial(timeoutMs);

@@ -73,5 +73,5 @@ export class HeldBytes {
   }
 }
 
-/** When a connection frees fewer bytes than this at once, they do not count towards triggering a garbage collection. */
+/** Freed memory counts towards the next garbage collection only if a connection frees at least this many bytes at once. */
 const countedBytesMin = 4096;

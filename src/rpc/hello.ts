@@ -61,7 +61,7 @@ export type HelloPurpose = "control" | "bulk" | "client" | "form" | "join" | "lo
 export interface Boot {
   /** Counts the starts with this data folder: 1 for the first start, 2 for the second, and so on. */
   readonly number: number;
-  /** 16 random hexadecimal digits. Each start draws new ones. */
+  /** 16 random hexadecimal digits. The process generates a new id each time it starts. */
   readonly id: string;
 }
 

@@ -326,7 +326,7 @@ export class Listener<Context = unknown> {
     // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
     // reason.
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
-    // Do not log `state` (not ready) refusals: they are normal while a cluster forms, and the refused member logs them.
+    // Skip the log for the code `state` (not ready): it is normal while a cluster forms, and the refused member logs it.
     else if (code !== "state") this.#lines.tell(line, text);
     connection.close(text, "refused");
   }

@@ -30,7 +30,10 @@ export class PortGuard<Context> {
     this.#security = security;
   }
 
-  /** Lets a new socket begin TLS. `rejected` is called if the handshake fails or the certificate is not accepted. */
+  /**
+   * If this port has TLS settings, allows a new connection to start a TLS handshake. Calls `rejected` if the handshake
+   * fails or the certificate is not accepted.
+   */
   accept(socket: Socket, rejected: (text: string) => void): void {
     const { tls } = this.#security;
     if (tls !== undefined) socket.acceptTls?.(tls.files.context, rejected);

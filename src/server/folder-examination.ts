@@ -181,8 +181,8 @@ class Examination {
   }
 
   /**
-   * Reports a truncated log: one that ends before the write `#batchMin`, which is known to have been durable. Skipped if
-   * the log has other damage, because that write may then exist but be unreadable.
+   * Reports corruption if the log ends before batch number `#batchMin`, which is known to have been synced. Does nothing if
+   * the log has other damage, because that batch may then exist but be unreadable.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;

@@ -12,7 +12,7 @@ export interface OwnAddressOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** The entry of this node in the list of servers of its configuration. */
+  /** This node's own entry in the setting `servers`. */
   readonly address: ListedServer;
   /** The highest feature level that this node supports (kv/DESIGN.md). */
   readonly level: number;

@@ -81,8 +81,8 @@ export class Forwarder {
   }
 
   /**
-   * Forwards a request with the method `number`. `onResult` gets the reply of the leader unchanged. Returns false when no
-   * leader is known.
+   * Forwards a request to the leader, and passes the reply unchanged to `onResult`. `number` identifies the RPC method.
+   * Returns false when no leader is known.
    */
   relay(
     number: number,

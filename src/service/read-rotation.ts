@@ -78,7 +78,7 @@ export class ReadRotation<Read extends Sourced> {
     this.#lineUp(queue);
   }
 
-  /** Drops the reads of a source whose connection is closed. */
+  /** Called when the connection `source` has closed. Drops its queued reads. */
   left(source: Source): void {
     const queue = this.#queues.get(source);
     if (queue === undefined) return;

@@ -34,7 +34,7 @@ export class ReadyReads {
   readonly #options: ReadyReadsOptions;
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
-  /** When this event loop turn's budget for single-key reads runs out, in monotonic ms. 0 before the turn's first read. */
+  /** The deadline for single-key reads in this turn of the event loop, in monotonic ms. 0 before the turn's first read. */
   #untilMs = 0;
   /** When this event loop turn's budget for range reads runs out, in monotonic ms. 0 before the turn's first range read. */
   #pagesUntilMs = 0;

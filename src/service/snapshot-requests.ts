@@ -234,7 +234,7 @@ export class SnapshotRequests {
     return true;
   }
 
-  /** Answers a request for a piece of a snapshot, as soon as the rate limit for all readers allows it. */
+  /** Answers a request for a piece of a snapshot as soon as the rate limit allows. All transfers share that limit. */
   #readAtRate(replyTo: ReplyTo, token: number, number: number): void {
     const { clock } = this.#options;
     const waitMs = Math.ceil(this.#freeAtMs - clock.monotonicMs());

@@ -17,7 +17,7 @@ export interface LoadOptions<Connection> {
   readonly rate?: number | undefined;
 }
 
-/** The measurements of one benchmark run. Its latencies also cover failed and `unsent` requests. */
+/** The measurements of one benchmark run. The latencies include requests that failed, or were due but never sent. */
 export interface LoadResult extends LatencySummary {
   /** The number of requests that succeeded. */
   readonly operations: number;

@@ -120,7 +120,7 @@ interface RunOptions {
   readonly endsWithStdin: boolean;
 }
 
-/** Reads the configuration and runs the server. An error that prevents the start becomes a line of the log, too. */
+/** Reads the configuration and runs the server. If the server cannot start, writes the error to the server's log. */
 async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
   const serverLog = new ServerLog(context.stderr, new BunClock());
   // Take the log format from flags and variables first, so that it also applies to errors in the configuration file.
@@ -211,7 +211,9 @@ class StopRequest {
   readonly #onHangUp = () => this.#hangUp();
   readonly #onInputEnd = () => this.#ask("stdin ended");
 
-  /** If `reload` is given, SIGHUP reloads the configuration. If not, SIGHUP stops the server: its terminal has closed. */
+  /**
+   * With `reload`, SIGHUP reloads the configuration. Without it, SIGHUP counts as a closed terminal and stops the server.
+   */
   constructor(log: (level: LogLevel, line: string) => void, reload: ServerReload | undefined) {
     this.#log = log;
     this.#reload = reload;

@@ -23,7 +23,7 @@ export class ConnectionLogin implements CallGate {
   readonly #end: ClientEnd;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
-  /** The handshake reply of the connection that is logged in. Comparing it with `#end.helloReply` detects a reconnect. */
+  /** Identifies the logged-in connection by its handshake reply. After a reconnect, `#end.helloReply` is another object. */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
   /**

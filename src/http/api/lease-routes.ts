@@ -114,7 +114,10 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
   }));
 }
 
-/** Returns the records of a lock's holder and waiters, in order. Undefined if its key prefix holds over `listBytesMax`. */
+/**
+ * Returns the records of a lock's holder and waiters, oldest first. Returns undefined if the keys and values under the
+ * lock's prefix exceed `listBytesMax` bytes.
+ */
 async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[] | undefined> {
   const lock = new LockQueue(client, name);
   const queue: ScannedRecord[] = [];

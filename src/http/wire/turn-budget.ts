@@ -15,7 +15,8 @@ export class TurnBudget {
   }
 
   /**
-   * Runs `step` when the time budget allows. Small inputs have their own queue, so large ones cannot delay health checks.
+   * Runs `step` in a turn of the event loop that has time left for it. Steps with a small input have their own queue, so
+   * that steps with a large input cannot delay health checks.
    */
   run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
     return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);

@@ -63,7 +63,7 @@ export class EventLog {
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
   /** The number of revisions that end in `#row`, the batch of events that is being filled. */
   #revisions = 0;
-  /** The latest revision that has several events. `#begin` uses it to detect that a new row starts in mid-revision. */
+  /** The latest revision with more than one event. If a new row begins at this revision, it continues the previous row. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;

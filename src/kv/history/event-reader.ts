@@ -18,7 +18,7 @@ export interface Event {
   readonly revision: number;
   /** `expired` means that the key was deleted because its time to live or its lease ran out. */
   readonly kind: EventKind;
-  /** The key of the client, without the prefix that it has in the store. */
+  /** The changed key as clients see it, without the prefix that it has in the store. */
   readonly key: Bytes;
   /** Whether this is the last event of its revision. */
   readonly isLast: boolean;

@@ -114,7 +114,7 @@ export function isTrueFor(comparison: Comparison, record: KeyRecord | undefined)
   return isRelated(comparison.relation, found - comparison.operand);
 }
 
-/** Returns whether a comparison with a value is true. `value` is undefined when there is no such key. */
+/** Whether `relation` holds between a key's `value` and `operand`. False for a missing key (`value` is undefined). */
 export function isValueTrue(
   { relation, operand }: Comparison & { readonly subject: "value" },
   value: Bytes | undefined,

@@ -1,6 +1,6 @@
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 
-/** The length of the lowest signed 64-bit number as text, with its sign. */
+/** The maximum length of a signed 64-bit number as text: "-9223372036854775808" has 20 characters. */
 const digitsMax = 20;
 const decimal = /^(0|-?[1-9][0-9]*)$/;
 

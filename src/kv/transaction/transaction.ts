@@ -76,7 +76,8 @@ export interface DeleteRangeOperation {
 }
 
 /**
- * Adds to a value that is a signed 64-bit decimal number. A missing key counts as 0. The key keeps its lease and expiry.
+ * Adds `by` to the value of `key`, which must be a signed 64-bit integer in decimal text. A missing key counts as 0. The
+ * key keeps its lease and expiry.
  */
 export interface AddOperation {
   readonly type: "add";

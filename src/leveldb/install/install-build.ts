@@ -42,8 +42,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which a received row was overwritten by a newer version. A row overwritten at or below
-   * the history floor can never be read. A correct sender omits such rows, so receiving one fails the install.
+   * The lowest sequence number at which any received row was overwritten. If it is at or below the history floor, the
+   * install fails: nobody can read that row, so a correct sender would have left it out.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

@@ -135,7 +135,7 @@ export class EntryMemory {
     return shared;
   }
 
-  /** Returns the four bytes of the entry's key at `from` as a big-endian number, with zeros after the end of the key. */
+  /** Reads four bytes of an entry's key, from offset `from`, as a big-endian number. Bytes past the key's end count as 0. */
   head(address: number, from: number): number {
     const start = (address & offsetMask) + entryHeaderBytes;
     return headOf(this.chunks[address >>> offsetBits]!, start + from, start + this.#keyLength(address));

@@ -40,8 +40,8 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * The length of the prefix that all keys of the file share. To speed up searches, `#heads` caches the next four bytes of
-   * each index key.
+   * `#shared` is the length of the prefix that all keys of the file share. For each separator in the index, `#heads` caches
+   * the four bytes after that prefix, to speed up searches.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;

@@ -244,8 +244,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the first row at or after (`target`, `sequence`) in file `at` of the run, or else to the start of the next
-   * file.
+   * Moves to the first row at or after (`target`, `sequence`) in one file of the run, `parts[at]`. If that file has no such
+   * row, moves to the start of the next file.
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
     const { table } = this.#run.parts[at]!;

@@ -163,7 +163,7 @@ export class RunFolder {
     this.forget([...this.#open.keys()].filter((number) => !named.has(number)));
   }
 
-  /** Closes files that `prepare` opened and that no MANIFEST will name. */
+  /** Closes the files with these numbers. Use it for files that `prepare` has opened, but that will never enter MANIFEST. */
   forget(numbers: Iterable<number>): void {
     for (const number of numbers) {
       const table = this.#open.get(number);

@@ -38,8 +38,7 @@ interface Known {
   term: number;
   index: number;
   /**
-   * `writtenTerm` is the value of `term` in the last write that was started, `durableTerm` in the last one that was
-   * synced.
+   * `writtenTerm` is the latest `term` that this node has begun to write to disk. `durableTerm` is the latest synced one.
    */
   writtenTerm: number;
   durableTerm: number;

@@ -3,8 +3,8 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 /** What a member remembers of a peer. The member uses it to detect that the peer runs on a rolled-back data folder. */
 export interface Remembered {
   /**
-   * The peer's latest boot that passed this member's checks. Earlier boots need not be kept: a data folder that lists this
-   * boot lists them, too.
+   * The peer's latest boot (process start) that passed this member's checks. One boot is enough: a data folder that lists
+   * it also lists all earlier boots.
    */
   readonly admitted: Boot | undefined;
   /** The peer's latest boot as recorded in the replicated state. */

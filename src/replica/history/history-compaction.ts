@@ -91,7 +91,10 @@ export class HistoryCompaction {
     else this.#followers.set(from, { revision, atMs: clock.monotonicMs() });
   }
 
-  /** Called several times a second. The leader proposes to compact old revisions when due; every node frees their space. */
+  /**
+   * Frees the disk space of compacted revisions. On the leader, also proposes the next compaction when it is due. Called
+   * several times a second.
+   */
   check(): void {
     const { clock, history, machine, raft, driver, time } = this.#options;
     if (machine.level < historyLevel) return;

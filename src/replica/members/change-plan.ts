@@ -13,8 +13,8 @@ export type ChangePlan =
   | { readonly kind: "refused"; readonly text: string };
 
 /**
- * The role of a node when a change of the members is planned. In a joint configuration an `incoming` member counts as a
- * voter, and an `outgoing` one as removed.
+ * A node's role as `planChange` sees it. In a joint configuration, an `incoming` member already counts as a voter, and an
+ * `outgoing` member as removed.
  */
 type Standing = "voter" | "learner" | "removed" | "unknown";
 

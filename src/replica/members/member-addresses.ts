@@ -12,7 +12,7 @@ export interface MemberAddressesOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   readonly nodeId: NodeId;
-  /** The entry of this node in the list of servers in its settings. */
+  /** This node's own entry in the setting `servers`. */
   readonly address: ListedServer;
   /** All servers in the settings of this node. */
   readonly listed: readonly ListedServer[];

@@ -52,7 +52,7 @@ export class Monitor {
     return summaryOf(this.#options.node()?.requestMeter);
   }
 
-  /** Counts a response of the HTTP port. */
+  /** Increments the counter of HTTP responses with this status. */
   httpAnswered(status: number): void {
     this.#httpResponses[status] = (this.#httpResponses[status] ?? 0) + 1;
   }

@@ -111,7 +111,7 @@ export class PasswordChecks {
     );
   }
 
-  /** Drops the jobs that have not begun, because the node stops. */
+  /** Called when the node stops. Drops the queued password jobs, and lets the running one finish. */
   stop(): void {
     this.#jobs.splice(1);
     for (const later of this.#following.values()) later.length = 0;

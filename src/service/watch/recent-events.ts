@@ -53,7 +53,7 @@ export class RecentEvents {
     this.#bytes += bytes;
   }
 
-  /** Drops the older half of the events when they take too much memory. */
+  /** If the events take more than `recentBytesMax`, drops the oldest ones until they take at most half of it. */
   trim(): void {
     if (this.#bytes <= recentBytesMax) return;
     let count = 0;

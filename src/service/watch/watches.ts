@@ -51,7 +51,7 @@ interface Ending extends RefusalFacts {
   readonly text: string;
 }
 
-/** An empty database has revision 1, so this is the revision of the first change. */
+/** The revision of a database's first change. It is 2 because an empty database has revision 1. */
 const firstChange = 2;
 
 /**
@@ -366,8 +366,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Loads the events that the lagging watcher `first` needs next from the store. Moves every watcher that can use them from
-   * `#behind` to `#catchingUp`.
+   * Reads from the store the next events for `first`, a lagging watcher. Then moves every watcher that can use these events
+   * from `#behind` to `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
