@@ -1,55 +1,15 @@
-import { processArguments } from "./cli/argument-bytes.ts";
-import { runCommandLine } from "./cli/commands.ts";
-import { exitStatus, statusWithoutOutput } from "./cli/exit-status.ts";
-import { processContext } from "./cli/process-context.ts";
-import { isWorker, serveWorker } from "./env/bun-workers.ts";
-import { Upkeep } from "./leveldb/upkeep/upkeep.ts";
+// Every thread of the binary begins with this file. Each loads only its own code, which saves memory and start-up time.
+if (Bun.isMainThread) void import("./cli/program.ts").then(({ runProgram }) => runProgram());
+else void runThread();
 
-/** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
-const lastOutputMs = 1_000;
-
-// The store starts a worker thread for background work on its files. The thread also begins with this file, and must
-// not run the command line. The only other thread writes a backup for a download.
-if (isWorker()) serveWorker((env, send) => new Upkeep(env, send));
-else if (Bun.isMainThread) runProgram();
-else void import("./cli/server/backup-thread.ts").then(({ serveBackupThread }) => serveBackupThread());
-
-/** Exits the process after stdout and stderr have been flushed. */
-function endWhenWritten(): void {
-  process.stderr.write("", () => process.stdout.write("", () => process.exit()));
-}
-
-/** Runs the command line, and ends the process with its exit status. */
-function runProgram(): void {
-  /** The exit status of the command. Undefined while it still runs. */
-  let status: number | undefined;
-  let isOutputLost = false;
-  let wasInterrupted = false;
-  const context = processContext();
-  const onInterrupt: typeof context.onInterrupt = (stop) =>
-    context.onInterrupt((reason) => {
-      wasInterrupted = true;
-      stop(reason);
-    });
-
-  process.stdout.on("error", (error) => {
-    // The reader has closed the pipe, as `head` does. This is not an error.
-    if ("code" in error && error.code === "EPIPE") return;
-    isOutputLost = true;
-    if (status !== undefined) process.exitCode = statusWithoutOutput(status);
-    process.stderr.write(`kvraft: Cannot write to stdout: ${error.message}\n`);
-  });
-  // Without a listener, an error of stderr would end the process. The error is ignored, because there is no other place
-  // to report it.
-  process.stderr.on("error", () => {});
-
-  // Do not use `await` at the top level. While it waits, an uncaught exception does not end the process, but a server
-  // must stop after a failed assertion. Do not use `process.exit` either: output that is not written yet would be lost.
-  void runCommandLine({ ...context, onInterrupt }, processArguments(process.argv.slice(2))).then((result) => {
-    status = result;
-    process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;
-    // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.
-    if (status === exitStatus.interrupted || status === exitStatus.terminated) endWhenWritten();
-    if (wasInterrupted) setTimeout(() => process.exit(), lastOutputMs).unref();
-  });
+/** Runs the store's worker, which flushes and merges files, or the thread that writes a backup for a download. */
+async function runThread(): Promise<void> {
+  const { isWorker, serveWorker } = await import("./env/bun-workers.ts");
+  if (isWorker()) {
+    const { Upkeep } = await import("./leveldb/upkeep/upkeep.ts");
+    serveWorker((env, send) => new Upkeep(env, send));
+  } else {
+    const { serveBackupThread } = await import("./cli/server/backup-thread.ts");
+    await serveBackupThread();
+  }
 }

@@ -126,7 +126,10 @@ export interface Limits {
   readonly clientOutputBytes: number;
   /** The maximum bytes buffered for all clients together: partly received requests, and replies that are not read yet. */
   readonly clientBytes: number;
-  /** The store flushes its memtable when the memtable reaches this many bytes. A store with little data flushes earlier. */
+  /**
+   * The store flushes its memtable when the memtable reaches this many bytes. A store with little data may flush earlier,
+   * unless this limit is set above its default.
+   */
   readonly memtableBytes: number;
   /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */
   readonly segmentBytes: number;

@@ -78,7 +78,8 @@ export class SqliteBlocks {
   /** Returns between 1 and `most` consecutive blocks, starting with block `number`. */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[] {
     const leaf = this.#leafOf(number);
-    const [leaves, lastBlocks] = [this.#leaves, this.#lastBlocks];
+    const leaves = this.#leaves;
+    const lastBlocks = this.#lastBlocks;
     const page = leaves[leaf]!;
     // Usually each page has one block, and the next block is on the next page. Read such pages together.
     let count = 1;

@@ -27,8 +27,8 @@ import {
   expiryIn,
   type FoundExpiry,
   type FoundVersion,
-  newestBelow,
   recordIn,
+  valueBelow,
   valueIn,
   versionIn,
   versionsIn,
@@ -207,7 +207,7 @@ export class LevelDB {
     if (options !== undefined) return valueIn(this.#versions(key, options).next().value);
     const address = this.#memtable.find(key);
     if (address !== -1) return this.#memtable.memory.value(address);
-    return valueIn(newestBelow(this.#upkeep.sealed, this.#upkeep.runs.runs, key));
+    return valueBelow(this.#upkeep.sealed, this.#upkeep.runs.runs, key);
   }
 
   /**

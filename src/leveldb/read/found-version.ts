@@ -2,7 +2,9 @@ import { type Bytes, copyBetween } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";
 import type { Memtable } from "../memtable/memtable.ts";
 import { foldLife, type KeyRecord, type Life, readStored, valueOfRecord, withLifetime } from "../record.ts";
+import type { RowPointer } from "../run/block.ts";
 import type { Run } from "../run/run.ts";
+import { keptBytes } from "../run/table.ts";
 import { ShownRow } from "./shown-row.ts";
 
 /** A version of a key that was found in a memtable or a run. */
@@ -65,23 +67,27 @@ export function versionIn(
   return { sequence: memtable.memory.sequence(address), record: memtable.record(address) };
 }
 
-/**
- * Returns the newest version of `key` outside the active memtable, if any. `sealed` and `runs` must be ordered newest
- * first.
- */
-export function newestBelow(
-  sealed: readonly { readonly memtable: Memtable }[],
-  runs: readonly Run[],
-  key: Bytes,
-): FoundVersion | undefined {
+/** The memtables that wait for their flush, newest first. */
+type Sealed = readonly { readonly memtable: Memtable }[];
+
+/** Returns the value that `key` has outside the active memtable, if any. `runs` must be ordered newest first. */
+export function valueBelow(sealed: Sealed, runs: readonly Run[], key: Bytes): Bytes | undefined {
   for (const { memtable } of sealed) {
-    const version = versionIn(memtable, key);
-    if (version !== undefined) return version;
+    const address = memtable.find(key);
+    if (address !== -1) return memtable.memory.value(address);
   }
+  const row = newestRowIn(runs, key);
+  if (row === undefined) return undefined;
+  readStored(row.bytes, row.keyEnd, row.recordEnd, place);
+  return place.isDeleted ? undefined : keptBytes(row, place.valueStart);
+}
+
+/** Returns the row of `key` from the first run that has one. The row is valid only until the next read of a run. */
+function newestRowIn(runs: readonly Run[], key: Bytes): RowPointer | undefined {
   const hash = hashKey(key);
   for (const run of runs) {
-    const version = run.get(key, hash, Infinity);
-    if (version !== undefined) return version;
+    const row = run.find(key, hash);
+    if (row !== undefined) return row;
   }
   return undefined;
 }
@@ -106,19 +112,19 @@ export interface FoundExpiry {
   readonly valueBytes: number;
 }
 
-/** Looks up the expiry time and value length of `key`. `sealed` and `runs` must be ordered newest first. */
-export function expiryIn(
-  memtable: Memtable,
-  sealed: readonly { readonly memtable: Memtable }[],
-  runs: readonly Run[],
-  key: Bytes,
-): FoundExpiry {
+/** Looks up the expiry time and value length of `key`. `runs` must be ordered newest first. */
+export function expiryIn(active: Memtable, sealed: Sealed, runs: readonly Run[], key: Bytes): FoundExpiry {
   const row = new ShownRow();
-  const address = memtable.find(key);
+  let memtable = active;
+  let address = memtable.find(key);
+  for (let at = 0; address === -1 && at < sealed.length; at++) {
+    memtable = sealed[at]!.memtable;
+    address = memtable.find(key);
+  }
   if (address !== -1) memtable.memory.readRow(address, row);
   else {
-    const record = newestBelow(sealed, runs, key)?.record;
-    if (record !== undefined) readStored(record, 0, record.length, row);
+    const found = newestRowIn(runs, key);
+    if (found !== undefined) readStored(found.bytes, found.keyEnd, found.recordEnd, row);
   }
   return { expires: row.expires, valueBytes: row.valueEnd - row.valueStart };
 }

@@ -91,29 +91,34 @@ export class BlockIndex {
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
     let to = this.blocks - 1;
+    // The key shares this many leading bytes with the index keys on each side of the search range. All index keys in the
+    // range share the smaller number, so comparisons skip these bytes.
+    let sharedBelow = this.#shared;
+    let sharedAbove = this.#shared;
     while (from < to) {
       const middle = (from + to) >>> 1;
-      const difference = this.#heads[middle]! - keyHead || this.#compareSeparator(middle, key);
-      if (difference < wanted) from = middle + 1;
-      else to = middle;
+      let shared = Math.min(sharedBelow, sharedAbove);
+      let difference = shared < this.#shared + 4 ? this.#heads[middle]! - keyHead : 0;
+      if (difference === 0) {
+        const start = this.#startOf(middle);
+        const length = this.#ends[middle]! - start;
+        const limit = Math.min(length, key.length);
+        while (shared < limit && this.#bytes[start + shared] === key[shared]) shared++;
+        difference = shared < limit ? this.#bytes[start + shared]! - key[shared]! : length - key.length;
+      }
+      if (difference < wanted) {
+        from = middle + 1;
+        sharedBelow = Math.max(sharedBelow, shared);
+      } else {
+        to = middle;
+        sharedAbove = Math.max(sharedAbove, shared);
+      }
     }
     return from;
   }
 
   #startOf(at: number): number {
     return at === 0 ? this.#separatorsAt : this.#ends[at - 1]!;
-  }
-
-  #compareSeparator(at: number, key: Bytes): number {
-    const bytes = this.#bytes;
-    const start = this.#startOf(at);
-    const length = this.#ends[at]! - start;
-    const limit = Math.min(length, key.length);
-    for (let offset = 0; offset < limit; offset++) {
-      const difference = bytes[start + offset]! - key[offset]!;
-      if (difference !== 0) return difference;
-    }
-    return length - key.length;
   }
 }
 

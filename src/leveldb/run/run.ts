@@ -1,5 +1,6 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import type { RunState } from "../manifest.ts";
+import type { RowPointer } from "./block.ts";
 import type { StoredVersion, Table } from "./table.ts";
 
 /**
@@ -26,6 +27,11 @@ export class Run {
     return this.#tableOf(key, hash)?.get(key, sequence, fillCache);
   }
 
+  /** Like `get` for the newest version, but without a copy. See `Table.find` for how long the row is valid. */
+  find(key: Bytes, hash: number): RowPointer | undefined {
+    return this.#tableOf(key, hash)?.find(key, Infinity, true);
+  }
+
   /** Returns false only if the run certainly has no version of the key. */
   mayContain(key: Bytes, hash: number): boolean {
     return this.#tableOf(key, hash) !== undefined;
@@ -35,7 +41,7 @@ export class Run {
     const part = this.parts[this.partOf(key)];
     if (part === undefined) return undefined;
     const { table, from } = part;
-    if (compareBytes(key, table.file.smallest) < 0 || !table.mayContain(hash)) return undefined;
+    if (!table.mayContain(hash) || compareBytes(key, table.file.smallest) < 0) return undefined;
     return from !== undefined && compareBytes(key, from) < 0 ? undefined : table;
   }
 

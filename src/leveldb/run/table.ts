@@ -107,11 +107,17 @@ export class Table {
 
   /** Returns the newest version of the key at or below `sequence`. A CORRUPTION error also names the key. */
   get(key: Bytes, sequence: number, fillCache = true): StoredVersion | undefined {
+    const row = this.find(key, sequence, fillCache);
+    return row && { sequence: row.sequence, record: keptBytes(row, row.keyEnd) };
+  }
+
+  /** Like `get`, but copies nothing. The row is valid only until the next read of any table; see `keptBytes`. */
+  find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     try {
-      const version = this.#find(key, sequence, fillCache);
+      const row = this.#find(key, sequence, fillCache);
       // `isTombstoneRecord` throws if the record's header is damaged. Call it here, where the error can still name the file.
-      if (version !== undefined) isTombstoneRecord(version.record);
-      return version;
+      if (row !== undefined) isTombstoneRecord(row.bytes, row.keyEnd, row.recordEnd);
+      return row;
     } catch (thrown) {
       const error = thrown instanceof DecodeError ? this.damaged(thrown.message, thrown) : thrown;
       if (!(error instanceof KvraftError && error.code === "CORRUPTION")) throw error;
@@ -228,7 +234,7 @@ export class Table {
     return corruption(`read run "${this.path}"`, `the file is damaged (${what})`, cause);
   }
 
-  #find(key: Bytes, sequence: number, fillCache: boolean): StoredVersion | undefined {
+  #find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     const pointer = this.#pointer;
     let at = this.#blockOf(key, sequence, pointer);
     let block = this.#borrowRows(at, fillCache);
@@ -239,12 +245,7 @@ export class Table {
       row = 0;
     }
     this.load(pointer, block, row);
-    if (pointer.compareKey(key) !== 0 || pointer.sequence > sequence) return undefined;
-    // Copy the record, because the block's buffer may be reused by the next read. A block larger than `pageBytes` has a
-    // buffer that is never reused, so its records need no copy.
-    const { bytes, keyEnd, recordEnd } = pointer;
-    const record = bytes.length > pageBytes ? pointer.record() : copyBetween(bytes, keyEnd, recordEnd);
-    return { sequence: pointer.sequence, record };
+    return pointer.compareKey(key) === 0 && pointer.sequence <= sequence ? pointer : undefined;
   }
 
   /**
@@ -280,6 +281,15 @@ export class Table {
     if (!isKnown) throw this.damaged("it is not the one that MANIFEST names");
     return footer;
   }
+}
+
+/**
+ * Returns the bytes of a row from the offset `start` to its end, in memory that later reads do not overwrite. A row larger
+ * than a page needs no copy, because its buffer is never reused.
+ */
+export function keptBytes({ bytes, recordEnd }: RowPointer, start: number): Bytes {
+  const isLarge = recordEnd - start > pageBytes;
+  return isLarge ? bytes.subarray(start, recordEnd) : copyBetween(bytes, start, recordEnd);
 }
 
 /**
