@@ -193,6 +193,13 @@ export class ClusterTime {
     return !this.#isOffsetDue;
   }
 
+  /** Whether this node is a leader that serves requests, and its lease clock is not paused. */
+  get isRunning(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#follow(nowMs);
+    return this.#servedTerm !== 0 && nowMs <= this.#runsUntilMs;
+  }
+
   /** Returns the timestamp for the next command, in ms on the lease clock, and records it as used. Call `prepare` first. */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);

@@ -24,7 +24,7 @@ const urgentCommandsMax = 16;
 export interface ExpiryOptions {
   readonly machine: Pick<StateMachine, "leases" | "firstExpiryMs">;
   readonly driver: Pick<Driver, "start" | "schedule">;
-  readonly time: Pick<ClusterTime, "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
+  readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs" | "preparedMs" | "preparedWallMs">;
 }
 
 /**
@@ -58,7 +58,8 @@ export class Expiry {
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
-    if (!isEmpty && this.#pending.length === 0 && time.prepare()) this.proposeIfDue();
+    // Skip a paused lease clock: `prepare` would propose a command, which would run the driver again, without end.
+    if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
   }
 
   /**

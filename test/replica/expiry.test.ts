@@ -6,7 +6,13 @@ import { commandOf, put, TimedReplica } from "../kv/timed-replica.ts";
 test("expiry keeps up with clients that put more keys in each commit than one command can expire", () => {
   const replica = new TimedReplica();
   const log: Bytes[] = [];
-  const time = { prepare: () => true, nextStampMs: () => replica.nowMs, preparedMs: 0, preparedWallMs: 0 };
+  const time = {
+    isRunning: true,
+    prepare: () => true,
+    nextStampMs: () => replica.nowMs,
+    preparedMs: 0,
+    preparedWallMs: 0,
+  };
   const expiry = new Expiry({
     machine: replica.machine,
     driver: { start: (command) => ({ ok: true, index: log.push(command), term: 1 }), schedule: () => {} },

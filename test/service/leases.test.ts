@@ -107,6 +107,17 @@ test("a stuck former leader does not end a lease that its successor has renewed"
   expect((await answer(client.get("a"))).status).toBe("OK");
 });
 
+test("a leader that cannot commit does not fill its log with clock commands while a lease exists", async () => {
+  const client = await start();
+  await run(client, grant(lease, 60_000));
+  for (const machine of world.machines) machine.isDiskHung = machine !== world.leader;
+  client.propose(renewCommand([lease]));
+  const before = await lastIndex(client);
+  await world.run(2_000);
+  expect((await lastIndex(client)) - before).toBeLessThan(30);
+  for (const machine of world.machines) machine.isDiskHung = false;
+});
+
 test("a renewal that follows a revocation is never acknowledged", async () => {
   const client = await start();
   await run(client, grant(lease, 10_000));
