@@ -425,11 +425,11 @@ export class LevelDB {
 
   /**
    * Tells the store whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space.
-   * The store also frees the memory of flushed memtables.
+   * The store also frees most memory of flushed memtables.
    */
   rest(isResting: boolean): void {
     this.#checkOpen();
-    if (isResting) this.#pool.clear();
+    if (isResting) this.#pool.shrink();
     if (this.failure === undefined) this.#upkeep.rest(isResting);
   }
 

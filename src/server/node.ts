@@ -23,6 +23,7 @@ import { Replies } from "../service/replies.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
+import { GarbagePacer } from "./garbage-pacer.ts";
 import { ClusterWatch } from "./monitor/cluster-watch.ts";
 import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
@@ -64,6 +65,7 @@ export class Node {
   readonly #memberRequests: MemberRequests;
   readonly #snapshotRequests: SnapshotRequests;
   readonly #watchRequests: WatchRequests;
+  readonly #garbage: GarbagePacer;
   readonly #ownAddress: OwnAddress;
   readonly #dirty = new DirtyConnections(() => this.replica.driver.schedule());
   #expiry: Timer | undefined;
@@ -78,6 +80,7 @@ export class Node {
     const { clock } = env;
     const leaderAddress = () => replica.leaderAddress;
     this.requestMeter = this.#makeRequestMeter();
+    this.#garbage = new GarbagePacer(env, [this.clientTraffic, replica.peers.traffic]);
     this.stalls = new StallWatch({ clock, meter: driver.meter, dataDir: config.dataDir, log: options.log });
     this.cluster = new ClusterWatch(clock, replica, (line) => options.log("warn", line));
 
@@ -209,6 +212,7 @@ export class Node {
         this.#memberRequests.turn();
         this.#dirty.flush();
         this.requestMeter.turnEnded();
+        this.#garbage.turnEnded();
       },
       lostLeadership: () => this.#lostLeadership(),
       membersChanged: (removed) => {

@@ -100,3 +100,11 @@ test("snapshots and iterators of a store see their own state while memory is use
   db.store.releaseSnapshot(snapshot);
   db.store.close();
 });
+
+test("a pool at rest keeps the memory for a small memtable, and drops the rest", () => {
+  const pool = new MemtablePool(64 * 1024 * 1024);
+  const chunks = Array.from({ length: 30 }, () => pool.chunks.take());
+  pool.chunks.give(chunks);
+  pool.shrink();
+  expect(chunks.filter(() => chunks.includes(pool.chunks.take()))).toHaveLength(10);
+});

@@ -27,8 +27,8 @@ export class ChunkPool {
     this.#chunksMax = Math.floor(bytesMax / chunkBytes);
   }
 
-  clear(): void {
-    this.#free.length = 0;
+  shrinkTo(bytes: number): void {
+    this.#free.splice(Math.floor(bytes / chunkBytes));
   }
 
   take(): SharedArrayBuffer {

@@ -62,8 +62,8 @@ export class LeafPool {
     this.#slabsMax = Math.floor(bytesMax / slabBytes);
   }
 
-  clear(): void {
-    this.#free.length = 0;
+  shrinkTo(bytes: number): void {
+    this.#free.splice(Math.floor(bytes / slabBytes));
   }
 
   take(): LeafSlab {

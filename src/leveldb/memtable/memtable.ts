@@ -38,6 +38,12 @@ export interface MemtableParts {
  */
 const leavesPart = 1 / 4;
 
+/**
+ * An idle store keeps this many bytes in its `MemtablePool`. The collector frees dropped memory late, so with an empty pool
+ * each short burst of writes would raise the memory of the process.
+ */
+const restingBytes = 10 * 1024 * 1024;
+
 /** Recycles the memory of released memtables. This avoids garbage collection, and the page faults of fresh memory. */
 export class MemtablePool {
   readonly chunks: ChunkPool;
@@ -49,10 +55,10 @@ export class MemtablePool {
     this.leaves = new LeafPool(bytesMax * leavesPart);
   }
 
-  /** Empties the pool, so that the garbage collector can free the pooled memory. */
-  clear(): void {
-    this.chunks.clear();
-    this.leaves.clear();
+  /** Leaves most of the pooled memory to the garbage collector. Keeps enough for one small memtable. */
+  shrink(): void {
+    this.chunks.shrinkTo(restingBytes);
+    this.leaves.shrinkTo(restingBytes * leavesPart);
   }
 }
 

@@ -1,0 +1,35 @@
+import type { Env } from "../env/env.ts";
+import type { Traffic } from "../rpc/traffic.ts";
+
+/** A node requests a garbage collection each time it has sent and received this many bytes. */
+const collectEveryBytes = 2 * 1024 * 1024;
+/** The shortest time between two collections, in ms. Without this limit, each large value would cause a collection. */
+const pauseMsMin = 25;
+
+/**
+ * Requests garbage collections in proportion to the network traffic, because requests and replies cause nearly all garbage.
+ * By itself, the runtime lets tens of MB pile up between two collections.
+ */
+export class GarbagePacer {
+  readonly #traffics: readonly Traffic[];
+  readonly #env: Pick<Env, "clock" | "collect">;
+  #dueBytes = collectEveryBytes;
+  #dueMs = 0;
+
+  constructor(env: Pick<Env, "clock" | "collect">, traffics: readonly Traffic[]) {
+    this.#traffics = traffics;
+    this.#env = env;
+  }
+
+  /** Call after the replies of a turn of the event loop were sent, so that they do not wait for the collection. */
+  turnEnded(): void {
+    let bytes = 0;
+    for (const { sentBytes, receivedBytes } of this.#traffics) bytes += sentBytes + receivedBytes;
+    if (bytes < this.#dueBytes) return;
+    const nowMs = this.#env.clock.monotonicMs();
+    if (nowMs < this.#dueMs) return;
+    this.#dueMs = nowMs + pauseMsMin;
+    this.#dueBytes = bytes + collectEveryBytes;
+    this.#env.collect?.();
+  }
+}
