@@ -145,6 +145,7 @@ test("every file is used", () => {
     "src/cluster-level/cluster-level.ts",
     "src/server/embedded-server.ts",
     "src/needs-bun.ts",
+    "src/cli/program.ts",
     "src/cli/server/http-port.ts",
     "src/raft/invariants.ts",
     "src/raft/describe.ts",

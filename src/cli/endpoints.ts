@@ -138,10 +138,11 @@ async function readOne(
 
 /** Decodes the content of a configuration file. Throws a KvraftError (CONFIG) when it is not valid UTF-8. */
 export function configText(content: Uint8Array, path: string): string {
-  const text = fromUtf8Strict(content);
+  const isBackup = fromUtf8Strict(content.subarray(0, 15)) === "SQLite format 3";
+  const text = isBackup ? undefined : fromUtf8Strict(content);
   if (text !== undefined) return text;
-  throw new KvraftError(
-    "CONFIG",
-    `Cannot read the configuration ${JSON.stringify(path)}: it is not valid UTF-8 text; save it as UTF-8`,
-  );
+  const problem = isBackup
+    ? "it is a backup or another database; check the order of the arguments"
+    : "it is not valid UTF-8 text; save it as UTF-8";
+  throw new KvraftError("CONFIG", `Cannot read the configuration ${JSON.stringify(path)}: ${problem}`);
 }

@@ -6,6 +6,7 @@ import * as fs from "node:fs";
 import { dirname } from "node:path";
 import type { Bytes } from "../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../lib/error.ts";
+import { unpackerOf } from "./compressed-file.ts";
 import { codeOf } from "./error-code.ts";
 
 /** One user key in a backup: its row in the SQL table `kv`, plus `lease` and `expires` from the table `lifetimes`. */
@@ -279,6 +280,12 @@ export class SqliteBackupReader {
     // A read from a named pipe could wait for ever.
     if (!status.isFile())
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${path}": it is not an ordinary file`);
+    const unpacker = this.#attempt(() => unpackerOf(path));
+    if (unpacker !== undefined)
+      throw new KvraftError(
+        "INVALID_ARGUMENT",
+        `Cannot read the backup "${path}": it is compressed; unpack it with ${unpacker} first`,
+      );
     this.#database = this.#attempt(() => {
       const flags = constants.SQLITE_OPEN_READONLY | constants.SQLITE_OPEN_URI;
       return new Database(immutableUri(path), flags);

@@ -241,6 +241,21 @@ describe("snapshot inspect and restore", () => {
     expect(existsSync(join(folder, "data"))).toBe(false);
   });
 
+  test("a backup that is compressed, or given as the configuration, is not called damaged", async () => {
+    const world = new World();
+    const path = join(temporaryFolder(), "backup.gz");
+    writeFileSync(path, Bun.gzipSync("SQLite format 3"));
+    expect(await world.run("snapshot", "inspect", path)).toMatchObject({
+      status: 2,
+      err: expect.stringContaining("unpack it with gunzip first"),
+    });
+    world.files.set("backup", toUtf8("SQLite format 3\0"));
+    expect(await world.run("snapshot", "restore", "n.yml", "backup")).toMatchObject({
+      status: 2,
+      err: expect.stringContaining("check the order of the arguments"),
+    });
+  });
+
   test("a missing file or configuration ends with status 2", async () => {
     const world = new World();
     expect(await world.run("snapshot", "inspect", "/no/such")).toEqual({
