@@ -227,6 +227,8 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
+    // While the lease clock is paused, an offset is due at every call, and the commands would pile up in the log.
+    if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
     if (nowMs - this.#checkedAtMs < wallCheckEveryMs) return;

@@ -69,7 +69,7 @@ export class NodeUsers {
 
   /** Does the periodic work for authentication, such as rotating the signing key. Called several times a second. */
   tick(): void {
-    const { machine, time, driver } = this.#replica;
+    const { machine, time } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
     this.#options.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
@@ -79,7 +79,7 @@ export class NodeUsers {
     if (meta.isEnabled) this.#flushChanges(meta.revision);
     const isKeyDue =
       signingKeys.length === 0 || machine.clockMs - signingKeys[0]!.madeAtMs > signingKeyLifeMs;
-    if (isKeyDue && driver.isReady && !this.#isProposing) this.#addSigningKey();
+    if (isKeyDue && time.isRunning && !this.#isProposing) this.#addSigningKey();
     if (!meta.isEnabled || !this.#owesWarning) return;
     this.#owesWarning = false;
     this.#options.log(

@@ -104,6 +104,14 @@ const uses: [string, (store: LevelDB) => unknown][] = [
 ];
 
 describe("a damaged run", () => {
+  test("a damaged filter does not fail the read of a key before the file's range", () => {
+    const blocks = blocksOf(run);
+    blocks.at(-3)![0]! ^= 1;
+    writeBlocks(run, blocks);
+    expect(failureOf((store) => store.get(keyOf(5)))?.code).toBe("CORRUPTION");
+    expect(failureOf((store) => store.get(toUtf8("!")))?.message).toBeUndefined();
+  });
+
   test("random bytes of the same length are CORRUPTION that names the file, for every kind of read", () => {
     writeFileSync(run, new Uint8Array(readFileSync(run).length).fill(0x61));
     for (const [name, use] of uses) {

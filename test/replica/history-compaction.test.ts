@@ -44,6 +44,7 @@ class Leader {
         get leaseMs() {
           return leader.clock.monotonicMs();
         },
+        isRunning: true,
         prepare: () => true,
         nextStampMs: () => this.clock.monotonicMs(),
       },
@@ -190,7 +191,7 @@ test("followers tell the leader what their clients are reading, and members of l
       sealUpTo: () => {},
       start: () => ({ ok: true, index: 1, term: 3 }),
     },
-    time: { leaseMs: 5, prepare: () => true, nextStampMs: () => 5 },
+    time: { leaseMs: 5, isRunning: true, prepare: () => true, nextStampMs: () => 5 },
     log: () => {},
   });
   before.inUse.note(1);

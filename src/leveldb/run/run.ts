@@ -41,7 +41,7 @@ export class Run {
     const part = this.parts[this.partOf(key)];
     if (part === undefined) return undefined;
     const { table, from } = part;
-    if (!table.mayContain(hash) || compareBytes(key, table.file.smallest) < 0) return undefined;
+    if (compareBytes(key, table.file.smallest) < 0 || !table.mayContain(hash)) return undefined;
     return from !== undefined && compareBytes(key, from) < 0 ? undefined : table;
   }
 

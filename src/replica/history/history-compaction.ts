@@ -23,7 +23,7 @@ export interface HistoryCompactionOptions {
   readonly machine: StateMachine;
   readonly raft: Pick<Raft, "term">;
   readonly driver: Pick<Driver, "isReady" | "start" | "sealUpTo" | "applied">;
-  readonly time: Pick<ClusterTime, "leaseMs" | "prepare" | "nextStampMs">;
+  readonly time: Pick<ClusterTime, "leaseMs" | "isRunning" | "prepare" | "nextStampMs">;
   readonly log: (line: string) => void;
 }
 
@@ -102,7 +102,7 @@ export class HistoryCompaction {
     this.#freeSpace(nowMs);
     if (!driver.isReady) return;
     if (this.#leading.term !== raft.term) this.#leading = { term: raft.term, sinceMs: nowMs };
-    if (nowMs - this.#lookedAtMs < history.leastMs / looksPerLeast) return;
+    if (nowMs - this.#lookedAtMs < history.leastMs / looksPerLeast || !time.isRunning) return;
     this.#lookedAtMs = nowMs;
     try {
       const revision = this.#oldestToKeep();
