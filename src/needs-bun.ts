@@ -1,5 +1,5 @@
-// Runtimes other than Bun load this file in place of the entry points that need bun:sqlite (see `exports` in package.json).
-// It exports the same names as they do. Otherwise an import would fail before the helpful error below is thrown.
+// On runtimes other than Bun, this file replaces the entry points that need bun:sqlite (see `exports` in package.json). It
+// throws a helpful error. Without the dummy exports, an import would fail earlier, with a "missing export" error.
 
 const missing = undefined;
 

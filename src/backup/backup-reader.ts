@@ -65,8 +65,8 @@ export class BackupReader {
    * an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // Yield the user rows before the first internal row whose prefix is above `userByte`, the prefix of all user keys. Only
-    // the first `yield* users` yields anything, because it exhausts the generator.
+    // All user keys begin with `userByte`, so they form one block between the internal rows. The block is yielded only once,
+    // because the first `yield* users` exhausts the generator.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -14,10 +14,7 @@ import type { SavedRow, StateRow } from "./state-row.ts";
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
-/**
- * A restored cluster starts at the backup's revision plus this number. The old cluster may have kept writing after the
- * backup. The jump avoids reusing the revisions of up to this many such writes.
- */
+/** A restored cluster skips this many revisions, to avoid reusing those that the old cluster assigned after the backup. */
 const revisionsAhead = 2 ** 32;
 /**
  * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize client sessions of
@@ -28,7 +25,7 @@ const clockAheadMs = bornAheadMsMax + 1;
 /** Returns the revision at which the restored cluster begins. Throws INVALID_ARGUMENT when it would be too high. */
 export function restoredRevision({ revision }: Pick<Backup, "revision">): number {
   const restored = revision + revisionsAhead;
-  // Each write raises the revision by 1. Make sure that it stays a safe integer for at least `revisionsAhead` writes.
+  // Leave room for `revisionsAhead` more writes before the revision exceeds the largest safe integer.
   if (restored + revisionsAhead <= Number.MAX_SAFE_INTEGER) return restored;
   throw new KvraftError(
     "INVALID_ARGUMENT",
@@ -69,7 +66,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** Adds `clockAheadMs` to a lease's deadline. A restore adds the same to the lease clock, so the remaining time is kept. */
+/** A restore advances the lease clock by `clockAheadMs`. This function moves a lease's deadline by the same amount. */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);
@@ -83,9 +80,8 @@ function restoredLease(value: Bytes): Bytes {
 /**
  * Encodes the meta record of a restored cluster: its level, revision and clocks. Its history starts at `revision`.
  *
- * A backup omits the client sessions, which detect retried writes. The new cluster must therefore refuse the old
- * sessions, or a retry could apply a write twice. It recognizes them by their start time on the lease clock: they started
- * at or before `bornFloorMs`, and the new clock starts above it.
+ * A backup has no client sessions, so the new cluster could apply an old client's retried write twice. To prevent that, it
+ * refuses sessions that started at or before `bornFloorMs`, and starts its lease clock after that time.
  */
 function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;

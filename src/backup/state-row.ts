@@ -48,8 +48,12 @@ export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
 }
 
 /**
- * Classifies a store row for a backup. Clients' keys, the meta record and the rows of leases, expiry and users ("other") are
- * saved. Rows that matter only to the old cluster are left out: members, sessions, server starts, events and signing keys.
+ * Classifies a store row for a backup, which saves the first three kinds:
+ *
+ * - `user`: a key that a client has written
+ * - `meta`: the meta record
+ * - `other`: leases, expiry, user accounts and roles
+ * - `left out`: rows that only the old cluster needs (members, sessions, server starts, events, signing keys)
  *
  * Throws FORMAT for an unknown key prefix, so that a backup never drops data silently.
  */

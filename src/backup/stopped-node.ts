@@ -35,7 +35,7 @@ export interface EntryRange {
 
 /** `replay` reads the Raft log in slices of at most this many bytes. */
 const sliceBytesMax = 4 * 1024 * 1024;
-/** Segment size for the stopped node's Raft log. It is small because any new segment is only written to memory. */
+/** Opening the Raft log may create a segment file of this size. It is small, because `OverlayDisk` keeps it in memory. */
 const segmentBytesMax = 64 * 1024;
 
 export class StoppedNode {
@@ -212,8 +212,8 @@ function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
 }
 
 /**
- * The Raft log is written in numbered batches. Returns the batch number that `BootMemory` recorded outside the log, or 0
- * if unknown. A log that ends before this batch has lost files.
+ * Returns the number of a batch (a write to the Raft log) that is known to have been durable, or 0 if none is known. The
+ * number is stored outside the log. If the log ends before that batch, log files were lost.
  */
 function logBatchOf(disk: Disk, folder: string): number {
   try {

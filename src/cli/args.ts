@@ -187,12 +187,14 @@ interface GivenFlag {
 }
 
 /**
- * Splits the arguments into positionals and flags, without checking them. A flag with a value takes the next argument,
- * even when that argument begins with "-". The command is not known yet, so a flag is looked up among the flags of all
- * commands. Therefore a flag must not be a switch (a flag without a value) in one command and take a value in another.
+ * Splits the arguments into positionals and flags, without checking them. A negative number such as -5 is a positional. A
+ * flag with a value takes the next argument, even one that begins with "-".
  *
- * An argument such as -5 is a positional, not a flag. `beforeDashes` is the number of positionals before `--`.
- * `flagProgram` is the rest of the line after a flag with `takesProgram`.
+ * The command is not known yet, so `all` has the flags of all commands. Therefore commands that share a flag must agree on
+ * whether it takes a value.
+ *
+ * In the result, `beforeDashes` counts the positionals before `--`. `flagProgram` has all arguments after a flag that names
+ * a program to run (`takesProgram`).
  */
 function tokenize(
   args: readonly string[],

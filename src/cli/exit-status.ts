@@ -45,10 +45,10 @@ export class Interruption extends Error {
 /**
  * The effect of a failed request. This is the `outcome` of a KVError.
  *
- * - `not-done`: the request was not carried out
- * - `refused`: a server refused it
- * - `done`: the servers have applied it, and its result is an error
- * - `unknown`: it may have been carried out, or may still be
+ * - `not-done`: nothing was changed, and a retry may succeed (example: there was no leader)
+ * - `refused`: nothing was changed, and a retry would fail again (example: the value is too large)
+ * - `done`: the servers have applied the request, and its result is an error (example: the value is not a number)
+ * - `unknown`: the request may have been carried out, or may still be
  */
 export type FailedOutcome = "not-done" | "refused" | "done" | "unknown";
 

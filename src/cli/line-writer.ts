@@ -71,10 +71,7 @@ export class LineWriter {
     return (this.#length === 0 || (await this.#send())) && this.#sent;
   }
 
-  /**
-   * Waits for the previous write, and returns false if it failed. Otherwise starts writing the buffer `#piece`, and swaps
-   * it with `#otherPiece`.
-   */
+  /** Waits for the previous write, and returns false if it failed. Otherwise sends `#piece` and swaps the two buffers. */
   async #send(): Promise<boolean> {
     if (!(await this.#sent)) return false;
     this.#sent = this.#output.send(this.#piece.subarray(0, this.#length));

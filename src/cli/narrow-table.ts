@@ -10,15 +10,15 @@ export interface Column<Row> {
   /** Whether the column is left out when no row has a value. */
   readonly isOptional?: true;
   /**
-   * Whether the values may be long, like names and addresses. Such columns move to a second line if the table is too wide.
+   * Whether the values may be long, like names and addresses. Such columns get a line of their own if the table is too wide.
    */
   readonly isLong?: true;
   cell(row: Row): string | number | undefined;
 }
 
 /**
- * Formats a table with notes and a legend, for a terminal 80 characters wide. If any row is too wide, the `isLong` cells of
- * every row move to a second line. Words are never split.
+ * Formats a table with notes and a legend, for a terminal 80 characters wide. If the table is too wide, every row is split:
+ * first the `isLong` cells, then the other cells on a new line. Words are never split.
  */
 export function narrowTable<Row>(
   all: readonly Column<Row>[],

@@ -35,8 +35,8 @@ export function runProgram(): void {
   // to report it.
   process.stderr.on("error", () => {});
 
-  // Do not use `await` at the top level. While it waits, an uncaught exception does not end the process, but a server
-  // must stop after a failed assertion. Do not use `process.exit` either: output that is not written yet would be lost.
+  // Avoid a top-level `await`: while one is pending, an uncaught exception (a failed assertion) would not stop the server.
+  // Set `exitCode` instead of calling `process.exit`, which would lose buffered output.
   void runCommandLine({ ...context, onInterrupt }, processArguments(process.argv.slice(2))).then((result) => {
     status = result;
     process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;

@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** Callbacks that close the temporary connections opened by `onOwnConnections`, so that `close` can close them, too. */
+  /** One function per running call of `onOwnConnections`, which ends that call's connections. `close` runs them all. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 

@@ -29,8 +29,8 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * An attempt with a timeout of at most this many ms can time out even on a healthy server. Such attempts happen just before
- * a call's deadline. If one times out, the call's error message reports the previous attempt's failure instead.
+ * Just before a call's deadline, an attempt may have this many ms or less, and time out even on a healthy server. The call's
+ * error message then reports why the previous attempt failed.
  */
 export const lastMomentMs = 50;
 /** A call's error message normally quotes the last failed attempt. It uses this text if no attempt has failed yet. */
@@ -68,8 +68,8 @@ export const pageBytes = 256 * 1024;
 export const keysPerRequestMax = 5000;
 export const keyBytesPerRequestMax = 1024 * 1024;
 /**
- * `deleteRange` deletes a large range in slices of at most this many keys. One transaction can delete twice as many, so a
- * slice still succeeds when other programs add keys to it meanwhile.
+ * `deleteRange` deletes a large range in slices of at most this many keys. This is half of a transaction's limit, which
+ * leaves room for keys that other programs add to the slice meanwhile.
  */
 export const keysPerSliceMax = 5000;
 /**

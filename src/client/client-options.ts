@@ -38,9 +38,9 @@ export interface KVClientOptions extends LoginOptions {
    */
   readonly pinned?: boolean;
   /**
-   * If true, a call does not retry when all servers have closed ports or mismatched TLS settings. It rejects with
-   * `Unreachable`. This applies only until the client has connected once, so that a running program survives a restart of
-   * all servers. Default: false.
+   * If true, a call rejects with `Unreachable` instead of retrying when every server has a closed port or mismatched TLS
+   * settings. The option has no effect after the client's first successful connection, so a running program survives a
+   * restart of all servers. Default: false.
    */
   readonly failFast?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */

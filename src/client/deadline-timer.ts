@@ -22,8 +22,8 @@ export class DeadlineTimer {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#atMs = deadlineMs;
-    // Fire slightly after the deadline. The call's last attempt then times out first, and can report whether the request
-    // was sent.
+    // Fire slightly late, so that a request in flight hits its own timeout first. That timeout can report whether the
+    // request was sent.
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
     this.#timer = this.#clock.after(waitMs, () => {
       this.stop();

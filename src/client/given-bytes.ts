@@ -65,7 +65,7 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    // Provoke an exception if the view is out of bounds: a DataView throws in `byteLength`, a typed array in `at`.
+    // These accesses throw if the view is out of bounds: `byteLength` for a DataView, and `at` for a typed array.
     if (view.byteLength === 0 && !(view instanceof DataView))
       Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {

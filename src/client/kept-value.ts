@@ -11,8 +11,8 @@ import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 const smallBytes = 4096;
 
 /**
- * Returns `value` or a copy of it, for the caller to keep. `value` is a view into the receive buffer `source`, and keeps
- * that whole buffer in memory. So it is copied if it is small, or much smaller than `source`.
+ * Copies `value` out of the receive buffer `source`, so that the buffer can be freed. Skips the copy if `value` is large and
+ * fills much of the buffer.
  */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);

@@ -130,8 +130,8 @@ export class KeyClient {
 
   /**
    * Sets the value of a key. When the promise resolves, the write is on the disks of a majority of the voters and is
-   * applied. Resolves with the revision of the write. Rejects with a KVError. Its outcome is `unknown` when the write was
-   * sent and no answer came in time.
+   * applied. Resolves with the revision of the write. Rejects with a KVError, whose `outcome` is `unknown` if the write
+   * was sent and no answer came in time.
    *
    * With `ttlMs` or `lease`, the servers delete the key later. A put without these options clears any time to live or
    * lease that the key had.

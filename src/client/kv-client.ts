@@ -335,13 +335,14 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Changes the members of the cluster. A single change can promote learners to voters, remove members and replace voters
-   * by learners. The promise resolves when the change is complete.
+   * Promotes learners to voters, removes members, and replaces voters by learners, all in one change. Resolves when the
+   * change is complete. If any part is impossible, the leader refuses the whole change. The call is safe to repeat: parts
+   * that are already in effect are skipped.
    *
-   * The call is safe to repeat: parts that are already in effect are skipped. If any part is impossible, the leader
-   * refuses the whole change. Rejects with a KVError. The code `ErrMembers` says that the change does not fit the present
-   * members, or that a node id is not valid. The code `ErrBehind` says that a learner does not have enough of the log
-   * yet: try again later. The outcome is `unknown` when the answer was lost.
+   * Rejects with a KVError:
+   * - Code `ErrMembers`: the change is impossible with the current members, or a node id is not valid.
+   * - Code `ErrBehind`: a learner has not caught up yet. Try again later.
+   * - Outcome `unknown`: the answer was lost.
    */
   changeMembers(change: MemberChange, options: CallOptions = {}): Promise<void> {
     return this.#members.change(change, options);

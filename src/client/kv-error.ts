@@ -4,9 +4,9 @@ import { leaseKeysMax, leasesMax, visitedKeysMax } from "../kv/state-limits.ts";
 /**
  * The effect of a failed call on the data:
  *
- * - `not-done`: nothing was changed; the same call may succeed later
- * - `refused`:  nothing was changed; a server refused the call, and would refuse it again
- * - `done`:     the servers have applied the call, and `code` is its result; do not repeat the call
+ * - `not-done`: nothing was changed, and a retry may succeed (example: no server was reachable)
+ * - `refused`:  nothing was changed, and a server would refuse a retry too (example: the key is too long)
+ * - `done`:     the servers ran the call, and its result is the error `code` (example: `ErrNotNumber`); do not retry
  * - `unknown`:  the change may have been made, or may still be made
  */
 export type Outcome = "not-done" | "refused" | "done" | "unknown";

@@ -43,9 +43,8 @@ export class LeaderCalls {
   }
 
   /**
-   * Sends a request until the leader answers it or `limitMs` has passed. Resolves with the answer, and with the
-   * connection (ClientEnd) to the server that gave the answer. Rejects with a KVError. A missing key also counts as an
-   * error here, so use `start` to read a key.
+   * Retries a request until the leader answers or `limitMs` has passed. Resolves with the answer and the connection on which
+   * it arrived. Rejects with a KVError, even for the answer "no such key". To read a key, use `start`.
    */
   call<T>(
     request: LeaderRequest<T>,

@@ -11,8 +11,8 @@ import { reportFailures } from "./failure-report.ts";
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * If the client knows more servers than this, it shortens its backoff in proportion (6 servers: half as long). One pass
- * over all servers therefore takes about the same time, however many there are.
+ * With more servers than this, the client pauses less between attempts: with twice as many, half as long. So the pauses for
+ * trying all servers add up to about the same time, however long the list is.
  */
 const fewEnds = 3;
 /**
@@ -150,7 +150,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Call when a request for the leader has succeeded at the server `end`. Resets the backoff if `end` is still `current`.
+   * Call when the server `end` has successfully handled a request that needs the leader. Resets the backoff if the client
+   * still uses that server (`current`).
    */
   found(end: ClientEnd): void {
     this.#learnFrom(end);
@@ -205,7 +206,7 @@ export class LeaderSearch {
     return Math.max(0, this.#notBeforeMs - nowMs);
   }
 
-  /** An error text that lists why requests have failed, member by member. Undefined unless at least two have failed. */
+  /** An error text that says why each member has failed. Undefined if fewer than two members have failed. */
   get report(): string | undefined {
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
@@ -224,8 +225,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Called for each answer that came through a forwarding member. Switches back to `leader` if it is connected by now,
-   * and otherwise tries to reconnect from time to time.
+   * Called after each answer while the client reaches the leader only through another member. Switches back to the direct
+   * connection, `leader`, if it is ready. Otherwise redials it after every `detourAnswersPerDial` answers.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -277,8 +278,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether to follow a redirect from the server `end` to `leader`. False if no leader was named, if `isPinned` is set, or
-   * if servers have redirected the client to themselves `selfNamedMax` consecutive times.
+   * Whether to follow a redirect from the server `end` to `leader`. False if `leader` is undefined or `isPinned` is set.
+   * Also false once `selfNamedMax` redirects in a row have pointed back to the server that sent them.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;

@@ -58,9 +58,11 @@ export interface MemberStatus {
 const roles = ["voter", "incoming", "outgoing", "learner"] as const;
 
 /**
- * Decodes the list of members that a node has sent as JSON (rpc/member-messages.ts). Leaves out a member without an id,
- * an address or a known role. Other fields of a wrong type become undefined. Control characters are replaced, because
- * people read this list in a terminal. Throws SyntaxError when `json` is not JSON.
+ * Parses a node's member list (rpc/member-messages.ts). Throws SyntaxError if `json` is not JSON. Tolerates bad content:
+ *
+ * - A member without an id, an address or a known role is skipped.
+ * - Any other field of the wrong type counts as absent.
+ * - Control characters are replaced, so that the list is safe to print.
  */
 export function memberListOf(json: string): MemberList {
   const fields = fieldsOf(JSON.parse(json));

@@ -50,9 +50,8 @@ export const operations = {
   put,
 
   /**
-   * Writes the present value of a key again, so that the key gets a new revision. When the key does not exist, the whole
-   * transaction fails with the code `ErrNoKey`. The key's time to live and lease are replaced by those in `lifetime`, and
-   * cleared if omitted.
+   * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its time to
+   * live and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
    */
   touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
     return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
@@ -112,7 +111,7 @@ function put(
   return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(lifetime) }, recordOf);
 }
 
-/** Deletes a key. The result says whether it existed. With `returnsPrevious`, the result is the record that it had. */
+/** Deletes a key. The result is whether the key existed or, with `returnsPrevious`, the deleted record. */
 function deleteKey(key: GivenBytes): Operation<boolean>;
 function deleteKey(key: GivenBytes, options: Previous): Operation<KeyRecord | undefined>;
 function deleteKey(

@@ -94,7 +94,7 @@ export class ReadThenWrite {
 
   /**
    * Reads a key, passes its record to `operationsFor`, and runs the returned operations. Retries if the key has changed
-   * since the read. Returns undefined if `operationsFor` does.
+   * since the read. If `operationsFor` returns undefined, writes nothing and returns undefined.
    */
   async #write(
     name: string,
@@ -145,8 +145,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Do not add an `else` branch that reads the conflicting value. That could make the result too large for the servers
-    // to keep for a retry, and after a lost reply the client could not tell whether the write happened.
+    // Do not read the key's new value in an `else` branch. The servers do not keep large results for retries, so after a
+    // lost reply the client could not tell whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -187,7 +187,7 @@ export function exactText(value: Bytes): string {
   throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
 }
 
-/** Added to the jitter factor, modulo 1, before each backoff. This spreads the factors evenly: 0.62, 0.24, 0.85, 0.47. */
+/** The step between jitter factors. Adding it modulo 1 spreads them evenly over 0 to 1: 0.62, 0.24, 0.85, 0.47, ... */
 const goldenRatio = 0.618034;
 
 /** Hashes a string to a number from 0 to 1. */

@@ -96,7 +96,7 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
     try {
       this.#isAwaited = true;
       const ahead = await this.#ahead;
-      // After an abort, the prefetched page is not used, and `#ask` throws.
+      // If the scan was aborted, ignore the prefetched page and call `#ask`, which throws the abort error.
       const page =
         ahead === undefined || this.#isAborted ? await this.#ask(request, this.#stop.signal) : ahead;
       this.#isAwaited = false;
@@ -113,8 +113,8 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   }
 
   /**
-   * Prefetches a page. On failure, throws if the program is already waiting for the page. Otherwise returns undefined,
-   * and `#turn` requests the page again when it is needed.
+   * Prefetches a page. If the request fails before the program needs the page, returns undefined, so that `#turn` retries
+   * later. If the program is already waiting, throws the error.
    */
   async #askAhead(request: Bytes): Promise<RowPage<Row> | undefined> {
     try {

@@ -94,8 +94,8 @@ export class Attempt implements PendingCall {
   }
 
   /**
-   * Tells the connection not to send this attempt any more, because the write has left the queue or moved to a new
-   * session. Sending it could apply a cancelled write, or apply the same write once in each session.
+   * True if the write has left the queue or moved to a new session. The connection then drops this attempt if it is still
+   * unsent. Sending it could apply a cancelled write, or apply one write twice.
    */
   get isWithdrawn(): boolean {
     return !this.asked.isListed || this.asked.session !== this.session;

@@ -62,20 +62,16 @@ export class WriteQueue {
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
   #round = 1;
-  /** The lease time that the leader sent with its last `ErrSessionEnded`. Used to compute the next session's start time. */
+  /** The time on the lease clock in the leader's last `ErrSessionEnded` reply. `#bornMs` uses it for the next session. */
   #leaderTime: LeaseTimeReading | undefined;
-  /**
-   * The client's latest reading of the cluster's lease clock. A new session's start time is extrapolated from it, unless a
-   * server reports a newer reading.
-   */
+  /** The latest lease clock time that a server reported. The client estimates a new session's start time from it. */
   #newestTime: LeaseTimeReading | undefined;
   /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
    * How many writes may be in flight now. Drops to 1 when a write is refused permanently, and grows by 1 with each answer.
-   * After such a refusal the queue resends all later writes. The small window saves work if they fail too, for example
-   * because the disk quota is exceeded.
+   * Each such refusal makes the queue resend all later writes. Without the drop, a series of refusals would be costly.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;
@@ -173,9 +169,8 @@ export class WriteQueue {
   }
 
   /**
-   * Estimates the current lease time, to use as the start time of a new session. The estimate is based on the first of
-   * these that exists: the time in the leader's last `ErrSessionEnded` reply, the time in the handshake with the server
-   * `end`, or the time that a server reported for an earlier session.
+   * Returns the start time for a new session: an estimate of the cluster's lease clock. Prefers the time in the leader's
+   * `ErrSessionEnded` reply, then the time in the handshake with `end`, and then the last known time.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -274,8 +269,8 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The leader refused the session's very first write, so our estimate of the lease clock (`bornMs`) was wrong. Discard
-    // the estimate. If the refusal does not include the right time, reconnect to get it from the handshake.
+    // The session could not open, because the client misjudged the lease clock when it chose the session's start time. Get
+    // the time anew: from the refusal or, if the refusal has none, from the handshake of a new connection.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -290,9 +285,9 @@ export class WriteQueue {
       if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
-    // Fail the write with an unknown outcome. This attempt was refused, but an earlier attempt may have reached the log, for
-    // example at a server that allows larger values. The client can no longer learn whether the write was applied. The same
-    // holds for the client's later writes that were already sent.
+    // The outcome of the write is unknown. This server refused it, but an earlier attempt may have reached the log, for
+    // example on a server with higher limits. Fail the write, and all other writes of the session that may have been
+    // applied.
     giveUp(write, failure.code, failure.text);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;
@@ -303,13 +298,13 @@ export class WriteQueue {
   }
 
   /**
-   * Moves the writes of `session` with `sequence >= from` to a new session, in order, and drops any that were already
-   * rejected. The caller guarantees that the old session has not applied these writes and never will.
+   * Moves the writes of `session` with `sequence >= from` to a new session, in order. Drops those whose promise is already
+   * rejected. Requires that the servers have not applied these writes in the old session, and never will.
    */
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // Sending resumes at the first moved write, unless `#unsent` already points to an earlier write.
+    // The moved writes must be sent again. So rewind `#unsent` to the first of them, unless it is already further back.
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;
@@ -330,8 +325,8 @@ export class WriteQueue {
   }
 
   /**
-   * Empties the queue if all its writes were already rejected with the outcome `unknown`: no later write depends on them,
-   * so they need no retry. The next write opens a new session.
+   * Empties the queue if it holds only abandoned writes: those already rejected with the outcome `unknown`. Such writes are
+   * retried only to unblock later writes. The next write opens a new session.
    */
   #dropAbandoned(): void {
     if (this.#queue.first?.isAbandoned !== true) return;
@@ -407,8 +402,8 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
 function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  // The write was applied, but the servers did not keep its results for this retry. That is still a success for a caller
-  // that needs only the revision.
+  // `ErrResultGone`: an earlier attempt applied the write, but the servers do not have its results any more. If the caller
+  // needs only the revision, this is a success.
   else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
     resolve(reply.revision);
   else reject(failureOf(name, reply.status, reply.reason));

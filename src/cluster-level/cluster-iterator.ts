@@ -6,8 +6,8 @@ import type { HeldRevision } from "./held-revision.ts";
 import { asBuffer, type KeySpace } from "./key-space.ts";
 
 /**
- * A cursor, and the handle that protects its revision from compaction. `held` is undefined when the cursor reads from an
- * explicit snapshot, which has its own handle.
+ * An open cursor. `held` keeps the cursor's revision from being compacted. It is undefined if the user has passed a
+ * snapshot, because the snapshot already protects the revision.
  */
 export interface OpenCursor {
   readonly cursor: RangeCursor;

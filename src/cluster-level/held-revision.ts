@@ -3,11 +3,11 @@ import { KVError } from "../client/kv-error.ts";
 import type { Clock, Timer } from "../env/clock.ts";
 
 /**
- * The interval, in ms, of the dummy reads that protect a revision from compaction. The servers keep a revision for about a
- * minute after each read of it, but only for half a minute after a change of leader.
+ * The interval, in ms, of the dummy reads that protect a revision from compaction. Each read protects the revision for about
+ * 60 s, or 30 s if the leader changes.
  */
 const renewalMs = 10_000;
-/** Stop protecting a revision from compaction after this many ms, in case its iterator or snapshot is never closed. */
+/** The dummy reads stop after this many ms, in case the program forgets to close an iterator or snapshot. */
 const heldMsMax = 600_000;
 
 /**

@@ -10,9 +10,10 @@ import { readServers } from "./server-list.ts";
 import { Problems, parseMapping } from "./yaml-mapping.ts";
 
 /**
- * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Also accepts a server's
- * configuration file, even one without `me`, and takes only `servers` from it. Throws one KvraftError (CONFIG) that lists
- * all problems. Afterwards, `record.used` has the settings of the file.
+ * Parses a client's configuration file: `servers`, `timeout` (5s by default), `clusterId`, `tls`. Adds the file's settings
+ * to `record.used`. Throws one KvraftError (CONFIG) that lists all problems.
+ *
+ * A server's configuration file also works, and may omit the setting `me`. Only `servers` is taken from such a file.
  */
 export function parseClientConfig(
   text: string,

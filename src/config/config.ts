@@ -135,7 +135,7 @@ export interface Limits {
   readonly segmentBytes: number;
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /** Log compaction may keep fewer than `logTailEntries` entries if the kept ones take at least this many bytes on disk. */
+  /** Log compaction keeps at least the newest `logTailEntries` entries or this many bytes of the log, whichever is less. */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;
@@ -149,9 +149,11 @@ export interface Limits {
 }
 
 /**
- * Limits how many old revisions of the database stay readable. The strictest limit wins, and the leader's settings apply to
- * the whole cluster. The last minute of changes is always kept. Revisions that clients are still reading are kept for a
- * limited extra time.
+ * Limits how many old revisions stay readable. The whole cluster uses the leader's limits. A revision is discarded when any
+ * limit is exceeded, with two exceptions:
+ *
+ * - The revisions of the last minute are always kept.
+ * - A revision that a client is still reading is kept for a limited extra time.
  */
 export interface History {
   /** The maximum number of old revisions to keep. Each change to the database has a revision. */

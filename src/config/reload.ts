@@ -24,8 +24,8 @@ export interface Reload {
 }
 
 /**
- * Merges a reloaded configuration (`file`) into the `running` one. Only `logLevel`, `history`, the `liveLimits` and changes
- * within `tls`, `peerTls` and `clusterKey` take effect at once. Also lists what changed, and what needs a restart.
+ * Merges a reloaded configuration (`file`) into the `running` one, and reports the changes. Changes to `logLevel`, `history`
+ * and `liveLimits`, or within `tls`, `peerTls` and `clusterKey`, can take effect at once. Others need a restart.
  */
 export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload {
   const changed: string[] = [];

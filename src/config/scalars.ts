@@ -19,8 +19,8 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // Convert digits to a number only if they come from a flag or environment variable, whose values are always strings.
-    // `line` reveals the source: it holds the flag's or variable's name instead of a line number.
+    // A flag or environment variable gives a number as a string, so convert it. For these two sources, `line` is a name
+    // instead of a line number.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)

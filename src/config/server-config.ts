@@ -116,10 +116,10 @@ function isElsewhere(listen: Address | undefined, own: Address): listen is Addre
 }
 
 /**
- * Reads `peerListen`, the address on which this server listens for its peers. Reports an error if `peerListen` is set
- * without a `peerPort`: peers learn the port from `peerPort`, so no peer would connect to the listener.
+ * Reads `peerListen`, the address on which this server listens for peers. Reports an error if `own` then lacks a
+ * `peerPort`, because the peers would not know which port to dial.
  *
- * `own` is this server's entry in `servers`, or undefined if `servers` or `me` is invalid.
+ * `own` is this server's entry in `servers`. It is undefined if the setting `servers` or `me` is invalid.
  */
 function readPeerListen(file: Mapping, own: ListedServer | undefined): Address | undefined {
   const listen = readListen(file, "peerListen");

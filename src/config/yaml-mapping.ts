@@ -19,7 +19,7 @@ import { suggest } from "./suggest.ts";
 export type Place = number | string;
 
 /**
- * Stands in for a line number when there is no configuration file. It makes an error message cite the setting's environment
+ * The "line number" of a setting when there is no configuration file. Error messages then name the setting's environment
  * variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
@@ -171,11 +171,8 @@ export class Mapping {
   }
 
   /**
-   * Returns the location to cite in an error about `key`:
-   *
-   * - the flag, the variable or the line of the file that sets the key
-   * - for an absent key, the line of the mapping
-   * - for an absent key when there is no configuration file, the environment variable that can set the key
+   * Returns the location to cite in an error about `key`: the flag, environment variable or line that sets it. If `key` is
+   * not set, returns this mapping's line or, without a configuration file, the environment variable for `key`.
    */
   lineOf(key: string): Place {
     const path = this.pathOf(key);

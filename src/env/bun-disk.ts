@@ -18,8 +18,8 @@ export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // Sync the parent folder even if `path` already existed: its creator may have crashed before syncing. Skip the sync only
-    // if `path` existed and the parent is unreadable. Such a parent cannot be synced, and probably belongs to another user.
+    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before
+    // syncing. Exception: if `path` existed, tolerate an unreadable parent, which probably belongs to another user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -110,8 +110,8 @@ export class BunDisk implements Disk {
 }
 
 /**
- * A file with two descriptors. A write through `#durable` (O_DSYNC) returns when the bytes are on the disk. So a
- * durable write needs one call in the thread pool instead of two (write and sync).
+ * An open file. A writable file has a second descriptor, `#durable`, which is opened with O_DSYNC. With it, `writeDurably`
+ * needs one call in the thread pool instead of two (write and sync).
  */
 class BunFile implements DiskFile {
   readonly #path: string;
@@ -165,8 +165,8 @@ class BunFile implements DiskFile {
   beginSync(done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#writesUnderWay++;
-    // Prefer the descriptor `#durable`. The kernel reports a writeback error only once per descriptor, so syncing
-    // `#descriptor` here could hide an error from a concurrent `sync()`, which uses that descriptor.
+    // The kernel reports a writeback error only once per descriptor. `sync()` uses `#descriptor`, so prefer `#durable`
+    // here. Otherwise this call could consume an error, and a concurrent `sync()` would wrongly succeed.
     fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
       this.#writeEnded();
       done(error ? failure("sync", this.#path, error) : undefined);

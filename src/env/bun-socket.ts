@@ -107,8 +107,8 @@ export class BunSocket implements Socket {
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const rejectUnauthorized = !context.insecureSkipVerify;
     this.#handshakeEnded = (isComplete, error) => {
-      // If verification is off, accept the handshake if it completed or the server's certificate has arrived. Bun reports a
-      // host name mismatch as a failed handshake even without verification.
+      // Bun reports a wrong host name as a failed handshake, even if verification is off. So without verification, also
+      // accept a "failed" handshake in which the server's certificate has arrived.
       const isAccepted = rejectUnauthorized
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());
@@ -205,7 +205,7 @@ export class BunSocket implements Socket {
   }
 
   onClose(error: Error | undefined): void {
-    // Defer the `closed` callback if Bun fires this event from inside a call to `#raw`, or before the handler is set.
+    // Report the close later if there is no handler yet, or if a call such as `write` is still running (no reentrancy).
     if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
     else this.#closed(error);
   }

@@ -48,10 +48,7 @@ const workerNice = 5;
 /** The longest sleep (ms) between two steps of a worker's non-urgent work. Sleeping leaves CPU time for clients. */
 const restMsMax = 50;
 
-/**
- * A worker first posts a message, and then increments a shared counter. If `wait` runs between these two steps, it sleeps
- * for this many ms instead of spinning.
- */
+/** How long `wait` sleeps, in ms, when a worker has posted a message but not yet incremented the shared message counter. */
 const countedMs = 0.1;
 /** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */
 const collectEveryMs = 50;
@@ -124,8 +121,8 @@ class BunWorkerThread implements WorkerThread {
     while (!this.#receiveAll()) {
       const restMs = untilMs - performance.now();
       if (restMs <= 0) return;
-      // The worker posts a message first, and increments the shared counter a moment later. In between, `Atomics.wait` on
-      // the counter would return at once, and this loop would keep the processor busy. So sleep for a short time.
+      // The worker increments the shared counter just after it posts a message. Until the counter matches `#received`,
+      // waiting on it returns at once. Sleep briefly instead, to avoid a busy loop.
       const isBeingCounted = Atomics.load(this.#counters, fromWorkerPlace) !== this.#received;
       if (isBeingCounted) Atomics.wait(this.#counters, endedPlace, 0, countedMs);
       else Atomics.wait(this.#counters, fromWorkerPlace, this.#received, restMs);
@@ -253,8 +250,8 @@ class Server {
   }
 
   /**
-   * Runs a minor garbage collection after every `collectEveryMs` of work; a full one would take several ms. A worker's I/O
-   * buffers lie outside the JavaScript heap, so hundreds of MB would pile up before the collector ran by itself.
+   * Runs a minor garbage collection after every `collectEveryMs` of work. Without it, hundreds of MB of I/O buffers would
+   * pile up, because they lie outside the JavaScript heap. A full collection would be too slow: several ms.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;

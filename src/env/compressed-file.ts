@@ -1,6 +1,6 @@
 import { closeSync, openSync, readSync } from "node:fs";
 
-/** For each command that unpacks files, the first bytes of such a file in hexadecimal. */
+/** Maps each decompression program to the magic bytes (in hexadecimal) at the start of the files that it unpacks. */
 const signatures = {
   gunzip: "1f8b",
   unzstd: "28b52ffd",

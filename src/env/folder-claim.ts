@@ -2,8 +2,8 @@
  * A second lock for the folder of an embedded database. The file lock (file-lock.ts) alone is fragile: the OS releases it
  * when the process closes any descriptor of that file, for example while the application copies the folder.
  *
- * The second lock is a Linux abstract socket, named after the folder's device and inode. It has no file, and is released
- * when its thread exits. It excludes only processes in the same network namespace, so both locks are needed.
+ * The second lock is a Linux abstract socket, named after the folder's device and inode. The socket has no file, and
+ * closes when the owning thread exits. Processes in other network namespaces do not see it, so both locks are needed.
  */
 import { statSync } from "node:fs";
 import { dirname } from "node:path";

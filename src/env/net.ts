@@ -41,9 +41,11 @@ export interface Socket {
    */
   startTls?(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void;
   /**
-   * Performs the server side of a TLS handshake if the peer starts one. If the peer sends plaintext instead, the handler
-   * receives it, so check `isEncrypted`. If the handshake or the certificate check fails, calls `rejected` and delivers no
-   * data. The caller may then write an error message, and must close the socket. The handshake has no timeout of its own.
+   * Performs the server side of a TLS handshake, without a timeout.
+   *
+   * - If the peer sends plaintext instead, the socket's handler receives the plaintext. So check `isEncrypted`.
+   * - If the handshake or the certificate check fails, calls `rejected` and delivers no data. The caller may then write an
+   *   error message, and must close the socket.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
   /** True for an in-memory connection from this process's HTTP server, which verifies client certificates itself. */

@@ -51,8 +51,8 @@ export class NodeSocket implements Socket {
   }
 
   /**
-   * Upgrades the connection to TLS. Call it only inside the callback passed to `opened`, because `opened` attaches the
-   * event listeners right afterwards.
+   * Upgrades the connection to TLS. Call it only from the `accept` callback of `opened`. After that callback, the event
+   * listeners would already be attached to the plain TCP socket.
    */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;

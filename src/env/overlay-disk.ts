@@ -12,9 +12,8 @@ interface Content {
  * A disk that keeps all changes in memory. It reads the files of another disk (`base`) and never changes them. So code
  * that writes, such as the code that opens a store, can run on a folder that must not change.
  *
- * A file is copied into memory as a whole when it is opened for writing or renamed. `lock` locks the file on `base`.
- * But in a folder that was created through this object, `lock` does nothing: the folder exists only in memory, and no
- * other process can see it.
+ * Opening a file for writing, or renaming it, copies the whole file into memory. `lock` takes a real lock on `base`, unless
+ * the file's folder exists only in memory.
  */
 export class OverlayDisk implements Disk {
   readonly #base: Disk;

@@ -398,12 +398,11 @@ function makePart(path: string): number | undefined {
 }
 
 /**
- * Removes a FILE.part that an interrupted backup left. Throws EXISTS when the file is not an unfinished backup, and LOCKED
- * when another process writes it.
+ * Removes the `.part` file of an interrupted backup. Throws EXISTS if the file is not an unfinished backup, and LOCKED if
+ * another process is writing it.
  *
- * Locks the file before deleting it. Otherwise two processes could both decide to delete it, and the slower one would delete
- * the FILE.part that the faster one has just created. A file too damaged for SQLite to lock is truncated instead, so that
- * the next attempt can lock and delete it.
+ * Locks the file first, so as not to delete a new `.part` file that another process has just created. If the file is too
+ * damaged for SQLite to lock, only empties it. The next attempt can then lock and delete it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);

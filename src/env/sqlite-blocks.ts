@@ -33,7 +33,7 @@ const levelsMax = 5;
 const wholePayloadMax = pageBytes - 35;
 /** When a row spills onto overflow pages, SQLite keeps at least this many of its bytes in the leaf page. */
 const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
-/** The payload bytes in an SQLite overflow page. Its first 4 bytes hold the number of the next overflow page. */
+/** How many bytes of payload fit into an SQLite overflow page. The page begins with the 4-byte number of the next one. */
 const furtherBytes = pageBytes - 4;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
@@ -58,10 +58,7 @@ export class SqliteBlocks {
     }
   }
 
-  /**
-   * Opens a table file, or throws. `isDamaged` skips reading its header and B-tree, so that a repair can open a damaged
-   * file.
-   */
+  /** Opens a table file, or throws. A repair sets `isDamaged` to open the file without reading the header and the B-tree. */
   constructor(path: string, isDamaged = false) {
     this.#descriptor = openSync(path, "r");
     try {
@@ -238,8 +235,8 @@ export class SqliteBlocks {
 }
 
 /**
- * One level of SQLite's B-tree, from left to right. `leaves[i]` is a page number, and `lastBlocks[i]` is the highest block
- * number in or below that page. The pages are real leaves only when the search has reached the lowest level.
+ * The pages of one level of SQLite's B-tree, from left to right. Despite the name, they may be inner pages. `leaves[i]` is a
+ * page number, and `lastBlocks[i]` is the highest block number in or below that page.
  */
 interface Leaves {
   readonly leaves: number[];

@@ -154,8 +154,8 @@ class SqliteTableBuilder implements TableBuilder {
     this.#database = database;
     database.run(`PRAGMA page_size=${pageBytes}`);
     database.run(`PRAGMA cache_size=-${builderCacheKib}`);
-    // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF` and writes a journal file, which a crash would
-    // leave behind. An in-memory journal costs nothing, because a new file has no old pages to save.
+    // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF`. Use MEMORY, so that a crash leaves no journal file
+    // behind. This costs nothing, because a new file has no old pages to save.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("PRAGMA synchronous=OFF");
     database.run("BEGIN EXCLUSIVE");

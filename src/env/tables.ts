@@ -9,8 +9,8 @@ export interface Tables {
   begin(path: string): TableBuilder;
   open(path: string): Table;
   /**
-   * Yields all blocks that can still be found in a damaged file, by ascending number. A number may come several times, and
-   * the bytes may be wrong. Throws if the file cannot be opened.
+   * Yields all blocks that can still be found in a damaged file, sorted by block number. Several blocks may have the same
+   * number, and a block may be corrupt. Throws if the file cannot be opened.
    */
   salvage(path: string): Iterable<FoundBlock>;
 }

@@ -26,7 +26,7 @@ export interface DialRuntime {
   readonly names: HostNames;
   /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
   adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
-  /** Called after ECONNREFUSED. Returns an error code if the real cause is that there is no route to the host. */
+  /** Bun may report a missing route as ECONNREFUSED. Returns the real error code in that case, otherwise undefined. */
   noRouteTo?(address: string, port: number): Promise<string | undefined>;
 }
 
@@ -124,7 +124,7 @@ export class TcpDial {
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
-  /** Calls `#failed` in a later turn of the event loop, so that no caller can swallow an exception (a bug) from it. */
+  /** Calls `#failed` in a later turn of the event loop. If `#failed` throws, no `catch` in a caller can hide that bug. */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
       if (this.#isOver) return;

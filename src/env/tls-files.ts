@@ -36,8 +36,8 @@ export class TlsFiles implements ReloadableTls {
   #revoked: Buffer | undefined;
 
   /**
-   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. Each load passes this side's own certificate to
-   * `problemOf`, which can reject the certificate by returning an error text.
+   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of the local
+   * certificate, also after a reload. It returns an error text, or undefined to accept the certificate.
    */
   constructor(sources: TlsSources, problemOf: (own: Certificate) => string | undefined = () => undefined) {
     this.sources = sources;

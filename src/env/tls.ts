@@ -47,7 +47,7 @@ export interface TlsContext {
 export interface ReloadableTls {
   /** The current TLS certificates and settings, to use for new connections. */
   readonly context: TlsContext;
-  /** Calls `run` after each replacement of the context. */
+  /** Calls `run` each time `context` has been replaced. */
   onChange(run: () => void): void;
   /**
    * Whether a peer's certificate may have been revoked, or its CA removed, since the handshake. If so, close the
@@ -69,8 +69,8 @@ export interface HandshakeFailure {
 export const tlsStartBytes = 3;
 
 /**
- * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). They cannot be confused with kvraft's own
- * handshake: read as a frame length, they exceed 65,536, which is too long for a hello.
+ * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). A kvraft handshake never starts with these bytes:
+ * they would announce a frame of over 65,536 bytes, which is too long for a handshake.
  */
 export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;

@@ -6,8 +6,8 @@ import type { RequestHead } from "./wire/request-head.ts";
 /** Throws if a browser says that a page of another origin has made the request (cross-site request forgery). */
 export function checkOrigin({ headers }: RequestHead): void {
   const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
-  // Check Sec-Fetch-Site, or Origin if it is missing. Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses, but
-  // they send Origin with every write.
+  // Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. Without that header, fall back to Origin, which
+  // browsers send with every write.
   const isOwn =
     site === undefined
       ? origin === undefined || origin.replace(/^https?:\/\//, "") === headers.get("host")

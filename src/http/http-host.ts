@@ -65,7 +65,7 @@ interface ServerMonitor {
   httpAnswered(status: number): void;
 }
 
-/** Runs a transaction. `json` returns the result as `kvraft txn -o json` prints it. */
+/** A function that runs the parsed transaction. In its result, `json()` returns what `kvraft txn -o json` would print. */
 export type ParsedTransaction = (
   client: KVClient,
 ) => Promise<{ readonly revision: number; readonly json: () => object }>;

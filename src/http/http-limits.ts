@@ -49,8 +49,8 @@ export const jsonPieceLength = 128 * 1024;
 /** The time limit of a call to the cluster, in ms. It outlasts several elections. */
 export const callMsMax = 5_000;
 /**
- * The concurrency limit for each kind of work, as a fraction of the connection limit. The remaining connections stay free
- * for health checks. A fraction of 0 means one at a time. Backups have 0 because each needs a thread and much disk space.
+ * The fraction of the HTTP connection limit that each kind of work may use. The rest stays free for health checks. 0 means
+ * one connection: backups run one at a time, because each needs a thread and much disk space.
  */
 export const connectionShares = {
   requests: 1 / 2,

@@ -6,7 +6,8 @@ import type { Bytes } from "../lib/bytes.ts";
 const windowBytes = 256 * 1024;
 
 /**
- * Returns a Dialer for in-process connections. It passes their server end to `accept`, with `remote` as the peer address.
+ * Returns a Dialer that connects within this process. For each connection, `accept` gets the server's socket, which reports
+ * `remote` as the client's address.
  */
 export function localDialer(clock: Clock, remote: string, accept: (socket: Socket) => SocketHandler): Dialer {
   return {

@@ -81,7 +81,8 @@ export class RequestAdmission {
   }
 
   /**
-   * Takes a slot of the concurrency limit `kind`, and returns a function that frees it. Throws an HttpError at the limit.
+   * Counts a request of this `kind` as running, and returns a function to call when it ends. Throws an HttpError if too many
+   * of this kind are running, or if it has a body and the running requests already hold too many body bytes.
    */
   reserve(kind: Counted, bodyBytes = 0): () => void {
     const count = this.#underWay.get(kind) ?? 0;

@@ -25,8 +25,8 @@ export interface BootRow {
 }
 
 /**
- * The replicated state records the latest start (boot) of at most this many nodes: twice the maximum number of members.
- * Beyond the limit, the oldest record is dropped. That record usually belongs to a removed member.
+ * The maximum number of nodes whose latest boot (process start) is recorded: twice the largest cluster size. When there are
+ * more, the oldest record is dropped, which is usually that of a removed member.
  */
 const nodesMax = 128;
 
@@ -51,7 +51,7 @@ export function decodeBoots(bytes: Bytes): Map<string, BootRow> {
   return boots;
 }
 
-/** Merges `added` into `boots`. For each node, the boot with the higher number wins. */
+/** Merges `added` into `boots`, keeping each node's latest boot (process start): the one with the higher number. */
 export function noteBoots(boots: Map<string, BootRow>, added: ReadonlyMap<string, BootRow>): void {
   for (const [nodeId, boot] of added) {
     if (boot.number <= (boots.get(nodeId)?.number ?? 0)) continue;

@@ -4,7 +4,7 @@
  *     command := head, session (command-head.ts), body
  *     body    := depends on the command's type: see the folder `commands`
  *
- * Examples, put "a" = "bc" outside of a session at time 0; and a clock command at time 1 that sets the wall time to 300:
+ * The first example puts "a" = "bc" at time 0, without a session. The second sets the wall clock to 300 at time 1:
  *
  *     03 01 00000000 00000000 00000000 00000000 00000000 00000000 00 01 61 02 62 63
  *     03 03 01000000 00000000 00000000 00000000 00000000 00000000 00 AC 02
@@ -102,7 +102,7 @@ export function levelOf(command: Command): number {
 }
 
 /**
- * Returns the level that a cluster must have reached before its log may contain this encoded command. Returns Infinity for a
+ * Returns the feature level that a cluster needs before its log may contain this encoded command. Returns Infinity for a
  * type of command that this build does not know.
  */
 export function levelOfType(bytes: Bytes): number {

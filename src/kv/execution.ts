@@ -25,7 +25,7 @@ export interface Execution {
    * timestamp.
    */
   finish(changed: OnChange): Result;
-  /** How much work `finish` has done, in steps (one step is like visiting one key). Valid after `finish`. */
+  /** The cost of `finish`, as the equivalent number of `step` calls. Valid only after `finish`. */
   readonly finishSteps: number;
   /** Cancels an unfinished command and closes its store iterators. The state does not change. */
   abandon(): void;

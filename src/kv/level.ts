@@ -1,8 +1,8 @@
 import { KvraftError } from "../lib/error.ts";
 
 /**
- * The highest level that this build supports. The level of a cluster is a number that only rises. It says which commands and
- * formats the log and the state may contain: see DESIGN.md.
+ * The highest feature level that this build supports. A cluster's feature level says which commands and formats its log and
+ * its state may contain. That level never falls: see DESIGN.md.
  */
 export const supportedLevel: number = 4;
 
@@ -12,7 +12,7 @@ export const historyLevel = 2;
 /** The feature level that adds leases, and lets a key have a lease or a time to live. */
 export const leaseLevel = 3;
 
-/** From this level on the state has users and roles. */
+/** The feature level from which a cluster supports users and roles. */
 export const usersLevel = 4;
 
 /** The level that a cluster needs for the command `test`. Only tests start servers that support this level. */

@@ -138,7 +138,7 @@ class PageWriter {
     }
   }
 
-  /** Writes the rows of a list of keys. Returns the keys that are left for the next page. */
+  /** Looks up `keys` and adds the existing ones to the page. Returns the keys left for the next page, if any. */
   #list(keys: readonly Bytes[]): readonly Bytes[] | undefined {
     for (let at = 0; at < keys.length && !this.#isComplete; at++) {
       const key = keys[at]!;
@@ -171,7 +171,7 @@ class PageWriter {
     return true;
   }
 
-  /** Copies `row` into the page, or returns false if it does not fit. Faster than `#found`, because it allocates nothing. */
+  /** Copies `row` into the page without creating objects. Returns false if the row does not fit. */
   #copyRow(row: StoredRow): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {

@@ -7,7 +7,7 @@
  *     keys       := count varint, (key bytes)*
  *     page       := revision varint, row*, 0, count varint, hasNext u8 (0 or 1), [next bytes]
  *     row        := 1, key bytes, [record]                    without a record when only keys are read
- *                 | 2, key bytes, revision varint             only among versions: the key was deleted at this revision
+ *                 | 2, key bytes, revision varint             only if reads = 3: the key was deleted at this revision
  *
  * `revision` in a page is the revision of the state that the page was read from. `next` is the encoded request for the next
  * page. `RangeRead` and `Page` explain the remaining fields.
@@ -25,10 +25,7 @@ export interface RangeRead {
   readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
   /** Whether to begin with the last key of the range. */
   readonly isReverse: boolean;
-  /**
-   * Reads the state right after the change with this revision. 0 reads the present state. For `versions`, this is the newest
-   * revision to return.
-   */
+  /** The revision at which to read; 0 means the current one. If `reads` is "versions", later versions are left out. */
   readonly revision: number;
   /** The maximum number of rows in all pages together; 0 for no limit. */
   readonly limit: number;
@@ -38,8 +35,8 @@ export interface RangeRead {
    */
   readonly bytesMax: number;
   /**
-   * The keys to read: a range or a list. For a list, rows come in list order and missing keys are left out. To read
-   * `versions`, pass a list with one key.
+   * The keys to read: a range or a list. For a list, rows come in list order and missing keys are left out.
+   * If `reads` is "versions", this must be a list with one key.
    */
   readonly keys: KeyRange | readonly Bytes[];
 }
@@ -48,7 +45,7 @@ export interface RangeRead {
 export interface PageRow {
   readonly key: Bytes;
   readonly record: KeyRecord | undefined;
-  /** The revision at which the key was deleted. Set only when a key's `versions` are read and this one is a deletion. */
+  /** In a read of "versions", a row may be a deletion. Then this is the revision of the deletion; otherwise undefined. */
   readonly deletedAt: number | undefined;
 }
 
@@ -65,8 +62,8 @@ export interface Page {
 /** One `RangeRead` may list at most this many keys. To read more, send several requests with the same revision. */
 export const listKeysMax = visitedKeysMax;
 /**
- * The maximum size of an encoded `RangeRead`. The limit is needed because each reply embeds the request for the next page,
- * and must fit both that request and a record of the maximum size.
+ * The maximum size of an encoded `RangeRead`, in bytes. A reply contains the `RangeRead` for the next page, and must still
+ * have room for a record of the maximum size.
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 

@@ -1,5 +1,6 @@
 /**
  * How a request ended. A status is sent and stored as its index in this list, so never reorder the list.
+ * Below, "nothing was appended" means that the request was refused before it reached the Raft log.
  *
  * - `OK`
  * - `ErrNoKey`          the key does not exist: a negative answer, not a failure

@@ -49,8 +49,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * This session's entries in `SessionTable.#payloads`, which tracks how much memory the results kept for retries take. The
-   * array is allocated on first use, because most sessions have no result with a payload.
+   * One item for each result payload that this session keeps for retries, oldest first. `SessionTable.#payloads` lists the
+   * same items to limit their memory. Undefined until the first payload, because most sessions have none.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -95,8 +95,8 @@ export class SessionTable {
   /** All sessions, the least recently used first. */
   readonly #byActivity = new LinkedList<Place>();
   /**
-   * Sessions with changes that are not stored yet. This includes ended sessions whose record must still be deleted. A new
-   * session that reuses an ended session's name comes later in the list, so the deletion cannot erase the new record.
+   * Sessions whose record in the store must still be written or deleted. If a new session reuses the name of an ended one,
+   * the ended one comes first. So the old record is deleted before the new one is written.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
@@ -170,8 +170,8 @@ export class SessionTable {
   }
 
   /**
-   * Drops the result payloads of the given users' successful commands, so that retries get ErrResultGone. A failed command
-   * keeps its payload, because ErrResultGone would tell the client that it has succeeded. Such a payload holds no values.
+   * Drops the stored result payloads of these users' successful commands. A retry then gets ErrResultGone, which means
+   * "succeeded, but the result is lost". Failed commands keep their payloads, which contain no values of keys.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;

@@ -6,8 +6,8 @@
 /** A client's session expires after this many ms without a command, measured on the cluster's lease clock. */
 export const sessionLifeMs = 600_000;
 /**
- * At most this many sessions are open at the same time. When another one opens, the session whose last command is the oldest
- * ends. A session takes about 200 bytes, and about 50 for each result that its client has not acknowledged: usually one, at
+ * The maximum number of open sessions. When one more opens, the least recently used session ends.
+ * A session takes about 200 bytes, plus about 50 bytes per unacknowledged result. It usually has one such result, and at
  * most `sessionResultsMax`.
  */
 export const sessionsMax = 65_536;
@@ -74,11 +74,11 @@ export const attachedBytesMax = 128 * 1024 * 1024;
 /** One command renews at most this many leases. That takes about 2 ms. */
 export const renewalsMax = 1024;
 /**
- * The maximum number of leases and keys that one `expire` command may process. The keys of its last lease may exceed this
- * limit, because a lease and all its keys are always deleted together.
+ * The maximum number of leases and keys that one `expire` command processes. The command may exceed this limit to finish a
+ * lease, because a lease and all its keys are always deleted together.
  */
 export const expireCountMax = 4096;
-/** An `expire` command stops after processing this many bytes of keys and values, and leaves the rest to the next one. */
+/** An `expire` command stops after this many bytes of keys and values. The next `expire` command continues the work. */
 export const expireBytesMax = 4 * 1024 * 1024;
 /** The maximum number of users. Deleting a role may rewrite all users' records, and blocks the event loop meanwhile. */
 export const usersMax = 4096;

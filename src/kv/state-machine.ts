@@ -127,8 +127,8 @@ export class StateMachine {
   }
 
   /**
-   * The level of the state: a number that says which commands and formats the log and the state may contain. Commands raise
-   * it, and it never falls.
+   * The cluster's feature level: a number that says which commands and formats the log and the state may contain. Commands
+   * raise the level, and it never falls.
    */
   get level(): number {
     return this.#state.level;
@@ -488,7 +488,7 @@ interface Meta {
   readonly level: number;
   readonly revision: number;
   readonly clockMs: number;
-  /** The wall time, in ms since 1970, at which the cluster's lease clock read `clockMs`. */
+  /** The same moment as `clockMs`, but as wall time, in ms since 1970. */
   readonly wallMs: number;
   readonly bornFloorMs: number;
   readonly hash: number;
@@ -528,9 +528,8 @@ export function encodeMeta(meta: Meta): Bytes {
 }
 
 /**
- * Reads the state's feature level, revision, clock and hash. If none are stored, returns those of an empty database. Throws
- * LEVEL if the level is above `supported`. Checks the level first, because a higher level may encode the later fields
- * differently.
+ * Reads the stored `Meta`, or returns that of an empty database. Throws LEVEL if the feature level is above `supported`,
+ * without decoding the later fields, whose format may have changed.
  */
 export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);

@@ -18,10 +18,7 @@ export interface UsersListener {
 /** The part of the replicated state that commands read and change: all of it except the sessions. */
 export interface State {
   readonly store: Store;
-  /**
-   * The highest level that this server supports. The level of a cluster is a number that only rises. It says which commands
-   * and formats the log and the state may contain.
-   */
+  /** The highest feature level that this server supports. A level defines which commands and formats may be used. */
   readonly supportedLevel: number;
   /** The cluster's current feature level, which decides how commands are applied. It never decreases. */
   level: number;
@@ -59,8 +56,8 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Returns the wall time at which a command takes effect, in ms since 1970. `timeMs` is the command's timestamp on the lease
- * clock. That clock never goes back, so the state's `clockMs` is used if it is later.
+ * Converts a command's timestamp on the lease clock (`timeMs`) to wall time, in ms since 1970. A timestamp before the
+ * state's `clockMs` counts as `clockMs`, because the lease clock never goes back.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

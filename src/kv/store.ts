@@ -3,7 +3,7 @@ import type { KeyVersion } from "../leveldb/read/key-versions.ts";
 import type { KeyRecord, Lifetime } from "../leveldb/record.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
-/** The methods of LevelDB that the state machine uses. The sequence number of a change is the revision of the database. */
+/** The methods of LevelDB that the state machine uses. LevelDB's sequence numbers serve as the database's revisions. */
 export interface Store {
   get(key: Bytes, options?: AtSequence): Bytes | undefined;
   getRecord(key: Bytes, options?: AtSequence): KeyRecord | undefined;
@@ -47,7 +47,7 @@ export interface StoreIterator {
   close(): void;
 }
 
-/** A key, which may be deleted, and its record. `bytes` contains the key and the value at the given offsets. */
+/** A key with its record or tombstone. `bytes` contains the key and the value at the given offsets. */
 export interface StoredRow extends Omit<KeyRecord, "value"> {
   readonly bytes: Bytes;
   readonly keyStart: number;

@@ -22,8 +22,8 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
 }
 
 /**
- * Throws FORMAT if the folder's MANIFEST belongs to another program. Skips the check if the folder has kvraft's data or
- * log files, because next to them an unrecognized MANIFEST is more likely damaged than foreign.
+ * Throws FORMAT if the folder's MANIFEST belongs to another program. Does nothing if the folder has kvraft's data or log
+ * files: an unrecognized MANIFEST is then probably kvraft's own, but damaged.
  */
 function refuseOtherManifest({ disk }: EmbeddedEnv, folder: string, action: string): void {
   if (disk.list(folder).some(isRunName) || logFilesIn(disk, folder).length > 0) return;

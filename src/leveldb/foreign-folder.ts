@@ -32,7 +32,7 @@ export function refuseServerFolder(disk: Disk, folder: string, action: string): 
     disk.exists(`${path}/identity`) &&
     (disk.exists(`${path}/boots`) || disk.exists(`${path}/store/${manifestName}`)) &&
     disk.list(path).includes("identity");
-  // Check the parent too, in case `folder` is a server's store or a symlink to one. The OS follows a symlink before "..".
+  // A server's store is a subfolder of its data folder, so check the parent too. "/.." also works through a symlink.
   if (!isDataFolder(folder) && !isDataFolder(`${folder}/..`)) return;
   throw new KvraftError(
     "IDENTITY",

@@ -50,7 +50,7 @@ const sealedMax = 2;
 /** With `autoFlush`, the store checks whether to pause the writer each time this many bytes have been written. */
 const pauseEveryBytes = 256 * 1024;
 const pauseMsMax = 4;
-/** The memtable's target size is the total size of the table files divided by this number, so it grows with the store. */
+/** The memtable grows with the store: its target size is the total size of the table files divided by this number. */
 const filesPerMemtable = 64;
 
 export class LevelDB {
@@ -176,7 +176,7 @@ export class LevelDB {
   }
 
   /**
-   * A progress counter: the number of time slices that the worker thread has completed. If it stops rising while work is
+   * A counter that rises each time the worker thread completes a short piece of work. If it stops rising while work is
    * pending, the disk probably hangs.
    */
   get workerSlices(): number {
@@ -219,7 +219,7 @@ export class LevelDB {
     return recordIn(this.#versions(key, options));
   }
 
-  /** Returns when `key` expires. This is faster than `getRecord`, which copies the value. Throws as `get` does. */
+  /** Returns the expiry time of `key` and the size of its value, without copying the value. Throws as `get` does. */
   getExpiry(key: Bytes): FoundExpiry {
     this.#checkOpen();
     return expiryIn(this.#memtable, this.#upkeep.sealed, this.#upkeep.runs.runs, key);
@@ -247,8 +247,8 @@ export class LevelDB {
    *
    * The write is only in memory until the next `seal` or `flush` makes it durable. `sequence` is the number of the
    * write and must not be lower than that of the previous write. Do not call while a snapshot replaces the store's data (see
-   * `Install.finish`). With `autoFlush` the call may wait for the worker. If it throws the worker's error, the write is
-   * in memory but will not become durable.
+   * `Install.finish`). With `autoFlush` the call may wait for the background worker, and throws if the worker has failed.
+   * The write is then in memory, but will not become durable.
    */
   put(key: Bytes, value: Bytes, sequence = this.#sequence + 1, lifetime?: Lifetime): void {
     this.#beginWrite(sequence);
@@ -319,8 +319,8 @@ export class LevelDB {
   }
 
   /**
-   * Passes all writes so far to the worker, which makes them durable together with `applied`: the last log entry whose
-   * writes are included. Returns at once. The property `applied` changes when the writes are durable.
+   * Starts to flush all writes so far in the background, and returns at once. `applied` names the last log entry whose
+   * writes are included, and is stored with them. Once the writes are durable, `this.applied` returns that entry.
    *
    * Requires that `canSeal` is true, that `applied` is not older than in the call before, and that no install is
    * replacing the content (see `Install.finish`). Throws the worker's error if the worker has failed. Reads still work
@@ -391,9 +391,8 @@ export class LevelDB {
   }
 
   /**
-   * Starts a scan that reads the on-disk state in chunks, for another store to install. Unflushed writes are left out. Rows
-   * with the key prefix `LevelDBOptions.dropped` are included only with `withHistory`. The caller must `close` the scan to
-   * release its files.
+   * Starts reading the flushed state in chunks, for another store to install. Call `close` on the scan to release its
+   * files. Without the option `withHistory`, the scan skips the rows that match `LevelDBOptions.dropped`.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();

@@ -57,15 +57,15 @@ export interface TableFile {
   readonly checksum: number;
   readonly smallest: Bytes;
   readonly largest: Bytes;
-  /** A histogram of how many bytes of the file become garbage as old history is discarded (run/aging.ts). */
+  /** How many bytes of the file become garbage at which history floor (oldest readable sequence number): run/aging.ts. */
   readonly aging: readonly AgingBytes[];
   /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
   readonly isPacked?: true;
 }
 
 /**
- * A file in a run. If a merge has copied the first rows of the file to its output, the run uses only the keys from
- * `from` on. If `from` is undefined, the run uses all rows.
+ * A file in a run. The run uses the file's keys from `from` on, or all of them if `from` is undefined. A merge sets `from`
+ * when it has copied the earlier keys to another run.
  */
 export interface RunPart {
   readonly file: TableFile;

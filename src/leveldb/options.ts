@@ -37,8 +37,8 @@ export interface LevelDBOptions {
    */
   readonly memtableBytesMax?: number | undefined;
   /**
-   * While the store is small, the memtable counts as full at this many bytes, which saves memory. This threshold grows with
-   * the store, up to `memtableBytesMax`. It is ignored while a flush is running. Default: `memtableBytesMax`.
+   * Lets a small store save memory: its memtable counts as full at this many bytes, unless a flush is still pending. As the
+   * store grows, the threshold rises to `memtableBytesMax`. Default: `memtableBytesMax`.
    */
   readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
@@ -64,8 +64,8 @@ export interface LevelDBOptions {
    */
   readonly versioned?: VersionedRange | undefined;
   /**
-   * A key prefix whose rows are discarded together with old history. The store may drop such a row at any time after
-   * `historyFloor` has passed the row's sequence number. The prefix must be outside `versioned`. Default: none.
+   * Rows with this key prefix are temporary: the store may drop such a row once `historyFloor` has passed the row's sequence
+   * number. The prefix must be outside the key range `versioned`. Default: none.
    */
   readonly dropped?: DroppedRows | undefined;
   /**

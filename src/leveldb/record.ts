@@ -46,8 +46,8 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
   readonly isComplete: boolean;
   /**
-   * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, the key may be older:
-   * this is then only the earliest put that `count` includes.
+   * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, this is only the
+   * earliest put known to this record: an older memtable or run may hold earlier ones.
    */
   readonly created: number;
   /**
@@ -284,15 +284,15 @@ export function copyWithLife(
   return to + end - from;
 }
 
-/** Marks the encoded record at `offset` as complete: it covers all puts since the key was created. */
+/** Sets `isComplete` in the encoded record at `offset`: its `count` includes all puts since the key was created. */
 export function completeInPlace(bytes: Bytes, offset: number): void {
   bytes[offset + 1]! |= completeFlag;
 }
 
 /**
- * Combines `created` and `count` of a key's record with those of its record in the next older memtable or run. Example:
- * counts of 2 and 3 give 5. Returns `newer` unchanged if it already covers all puts (`isComplete`). If `older` is missing
- * or a tombstone, there are no earlier puts, and the result is marked complete.
+ * Combines a key's metadata from two layers (memtables or runs): takes `created` from `older`, and adds up the counts.
+ * Ignores `older` if `newer` already counts all puts (`isComplete`). If `older` is missing or a tombstone, returns the
+ * values of `newer`, marked as complete.
  */
 export function foldLife(
   newer: Life,
@@ -301,8 +301,8 @@ export function foldLife(
   if (newer.isComplete) return newer;
   if (older === undefined || older.isTombstone)
     return { created: newer.created, count: newer.count, isComplete: true };
-  // Puts with the same sequence number are one version. If a flush came between them, both records have counted that
-  // version, so subtract one.
+  // Two puts of a key with the same sequence number count as one version. If a flush came between the two puts, `older` and
+  // `newer` have both counted that version, so subtract one.
   const shared = newer.created === older.sequence ? 1 : 0;
   return { created: older.created, count: older.count + newer.count - shared, isComplete: older.isComplete };
 }

@@ -51,8 +51,8 @@ function isBefore(bytes: Bytes, keyStart: number, keyEnd: number, other: Bytes):
 }
 
 /**
- * Throws COMPACTED or INVALID_ARGUMENT if the state after `sequence` cannot be read. `floor` is the oldest sequence
- * number that is kept, and `present` the last one.
+ * Checks that the store can be read at `sequence`. Throws INVALID_ARGUMENT if it is above `present`, the newest sequence
+ * number. Throws COMPACTED if it is a past one below `floor`, the oldest that is kept.
  */
 export function checkReadable(sequence: number, floor: number, present: number): void {
   if (sequence > present)

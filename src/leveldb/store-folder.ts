@@ -11,8 +11,8 @@ import { isRepairName, RepairFiles } from "./repair/repair-files.ts";
 import { createStore, removeStore, type StoreEnv, storeExists, takeLock } from "./run/run-folder.ts";
 
 /**
- * Locks the folder, and calls `open` with the lock. Before that call, it creates or checks the store if `options` ask for
- * it. Releases the lock if anything throws. `LevelDB.open` lists the errors.
+ * Locks the folder, creates or checks the store as `options` ask, and then calls `open` with the lock. Releases the lock if
+ * anything throws. `LevelDB.open` lists the errors.
  */
 export function openFolder<Store>(
   env: StoreEnv,

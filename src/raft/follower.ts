@@ -57,11 +57,12 @@ export class Follower {
   }
 
   /**
-   * Answers the offer of a snapshot. `start` is the last entry that was compacted out of the leader's log. Returns
-   * undefined if this node lacks entries up to `start`, and so needs the snapshot. Otherwise returns an acceptance.
+   * Handles the leader's offer of a snapshot. `start` is the last entry that was compacted out of the leader's log. If this
+   * node already has all entries up to `start`, returns a reply that acknowledges them. Otherwise returns undefined: this
+   * node needs the snapshot.
    */
   installSnapshot({ start, term }: InstallSnapshot): Answer | undefined {
-    // `start` must be committed, because the leader compacts only committed entries out of its log.
+    // Committing up to `start` is safe, because the leader compacts only committed entries out of its log.
     if (this.#log.has(start)) this.#log.commitTo(start.index);
     const index = this.#log.commit;
     return index < start.index ? undefined : acceptance(index, term);

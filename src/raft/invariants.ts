@@ -55,7 +55,7 @@ export function checkStep(before: RaftState, after: RaftState): void {
   }
 }
 
-/** Asserts that each follower's `match` and `next` are consistent with the leader's log. `state` is the leader's. */
+/** Asserts that each follower's `match` and `next` are consistent with the log of the leader that `state` describes. */
 export function checkProgress(state: RaftState, progress: ReadonlyMap<NodeId, Readonly<Progress>>): void {
   for (const { match, next, inFlightBytes, inFlightCount } of progress.values()) {
     assert(match < next, "what is known to agree is not sent again");

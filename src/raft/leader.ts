@@ -55,7 +55,7 @@ export class Leader {
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
-  /** Records the next free log index as the first of the new term. So call it before appending the term's no-op entry. */
+  /** Create the leader before appending the new term's no-op entry: the term's first index is set to `log.lastIndex + 1`. */
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#firstIndex = options.log.lastIndex + 1;
@@ -164,8 +164,8 @@ export class Leader {
   }
 
   /**
-   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If a heartbeat round for
-   * reads is still unconfirmed, sends its heartbeat to the followers that were skipped when the round began.
+   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If reads still wait for a
+   * quorum to answer a heartbeat, also sends that heartbeat to the followers that were skipped at first.
    */
   tick(): void {
     if (this.#reads.isUnderWay)
@@ -228,9 +228,8 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Cap `commit` at what the follower has acknowledged (`match`). A follower that receives a `commit` beyond the end of
-    // its log concludes that its disk has lost entries. Send 0 until an entry of this term is committed, which proves that
-    // a quorum shares this leader's log.
+    // Never send a `commit` above `match`: the follower could conclude that its disk has lost entries.
+    // Send 0 until an entry of this term is committed, which proves that a quorum shares this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;

@@ -20,7 +20,7 @@ export class Progress {
   isPaused = false;
   /**
    * Whether the next probe (an AppendEntries that searches for where the logs match) is a retry. A retry carries no entries,
-   * because those sent with the first probe may still arrive.
+   * because the entries that the leader sent earlier may still arrive.
    */
   isRetry = false;
   /**
@@ -134,9 +134,9 @@ export class Progress {
   }
 
   /**
-   * Advances the retry timer while the leader waits for this follower's reply. A probe or snapshot offer is retried after
-   * `probeTicks`. In the state `replicate`, unacknowledged entries are assumed lost after `stuckTicks` without progress,
-   * and the state goes back to `probe`.
+   * Counts one tick of waiting for this follower's reply.
+   * - A probe or snapshot offer is retried after `probeTicks`.
+   * - In the state `replicate`, the sent entries count as lost after `stuckTicks` without progress. Probing starts again.
    */
   tick(probeTicks: number, stuckTicks: number): void {
     const isAhead = this.state === "replicate";

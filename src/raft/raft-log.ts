@@ -22,8 +22,8 @@ export class RaftLog {
   #commit: Index;
   #applied: Index;
   /**
-   * Set while a snapshot has replaced the log in memory, but not yet on disk. Holds the snapshot's last entry. While it is
-   * set, the log begins after that entry, and the entries on disk are ignored.
+   * The last entry of a newly installed snapshot. The log begins after this entry, and the old entries on disk are ignored.
+   * Undefined again once the log on disk has been reset, too.
    */
   #start: EntryId | undefined;
   /** True while the disk write that discards the old log after a snapshot install is in flight. */
@@ -145,11 +145,11 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last entry at or before `id.index` whose term is at most `id.term`. Given another log that contains the
-   * entry `id`, this is the last place up to `id.index` where the two logs can match, because terms never decrease.
+   * Returns the last entry with index <= `id.index` and term <= `id.term`. Example: if this log has the terms 1 1 3 3, and
+   * `id` is index 4, term 2, the result is index 2.
    *
-   * Example: if this log has the terms 1 1 3 3 and `id` is index 4, term 2, the result is index 2. Skipping whole terms
-   * lets a leader find a follower's match point in one round trip per term, not one per entry.
+   * `id` is an entry of another node's log. The skipped entries cannot match that log, because terms never decrease. So a
+   * leader backtracks with one round trip per term, not one per entry.
    */
   lastAgreement(id: EntryId): EntryId {
     let index = Math.min(id.index, this.lastIndex);
@@ -192,7 +192,7 @@ export class RaftLog {
     return this.#start;
   }
 
-  /** Returns the entries that still need to be written to disk, each only once. The caller must write them next. */
+  /** Returns the entries that no earlier call has handed out for writing. The caller must write them to disk next. */
   takeUnwritten(): Entry[] {
     const taken = this.#front.slice(this.#unwritten - this.#offset);
     this.#unwritten = this.lastIndex + 1;

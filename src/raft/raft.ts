@@ -110,9 +110,8 @@ export class Raft {
   }
 
   /**
-   * Handles a message from another node. For an invalid message, returns an error text and changes nothing. A sender that is
-   * not a known member gets a reply too, because this node may not have received the config entry that adds the sender
-   * (thesis 4.1). Such a sender never counts toward a quorum.
+   * Handles a message from another node. For an invalid message, returns an error text and changes nothing.
+   * Unknown senders get replies too, because they may be new members (thesis 4.1), but they never count toward a quorum.
    */
   step(message: Message): string | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
@@ -170,9 +169,9 @@ export class Raft {
   }
 
   /**
-   * Call after a snapshot has been installed in the state machine and synced to disk. `snapshot` identifies the last entry
-   * that it covers, and `configuration` is the membership as of that entry. A log that lacks the entry is discarded. This
-   * node adopts the snapshot's term if that is newer. A leader steps down, because it was missing committed entries.
+   * Call when the state machine has durably installed a snapshot. `snapshot` is the last entry in the snapshot, and
+   * `configuration` is the membership at that point. Discards the log unless it contains the entry `snapshot`.
+   * Adopts `snapshot.term` if that is newer. If this node leads, it steps down, because it has missed committed entries.
    */
   installSnapshot(snapshot: EntryId, configuration: Configuration): void {
     if (snapshot.term > this.#term)
@@ -231,7 +230,7 @@ export class Raft {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
-      // The entries that this reply acknowledges cannot have been truncated meanwhile, because the term has not changed.
+      // A reply acknowledges entries that are still in the log: only the leader of a newer term could truncate them.
       if (message.kind === "append-entries-reply")
         assert(message.index <= this.#log.durable, "what was accepted is durable when its write is done");
       if (message.to === this.#options.id) this.#dispatch(message);
@@ -364,7 +363,7 @@ export class Raft {
     this.#countVote(this.#options.id, true, true);
   }
 
-  /** Starts an election. Its vote requests and this node's own vote wait until the new term is on disk (thesis 3.8). */
+  /** Starts an election. The node requests votes, and counts its own, only once the new term is on disk (thesis 3.8). */
   #campaign(why: string, isTransfer: boolean): void {
     this.#trace("candidate", this.#term + 1, why);
     this.#role = "candidate";
@@ -488,7 +487,7 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // The sender is leaderless too, and its log is behind, so it would vote for this node. Retry our own pre-vote now.
+    // The sender has no leader either, and its log is behind ours. It would vote for us, so retry our pre-vote now.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 

@@ -160,8 +160,8 @@ export interface HeartbeatReply extends Envelope {
 
 /**
  * Tells a follower to fetch a snapshot, because the leader has compacted its log up to and including `start`. Unlike in the
- * paper (7), this message carries no snapshot data. The follower fetches a snapshot that reaches `start` from any member,
- * and then sends an AppendEntriesReply.
+ * paper (7), this message carries no snapshot data. The follower may fetch the snapshot from any member, as long as the
+ * snapshot includes the entry `start`. The follower then sends an AppendEntriesReply.
  */
 export interface InstallSnapshot extends Envelope {
   readonly kind: "install-snapshot";

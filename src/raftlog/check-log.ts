@@ -46,7 +46,7 @@ export interface LogCheck {
   readonly log: LogSummary | undefined;
   /** The first entry of the log, if it can be read. */
   readonly firstEntry: Entry | undefined;
-  /** Returns the term of a readable entry, or of the entry before the start of the log. */
+  /** Returns the term of the entry at `index`. Works for all readable entries, and for the one just before the first. */
   termOf(index: Index): Term | undefined;
 }
 

@@ -63,10 +63,10 @@ export class LogMap {
   }
 
   /**
-   * Adds a segment file to the end of the log. Existing entries at or after its `header.firstIndex` are dropped.
+   * Appends a segment file to the log, and drops the existing entries from `header.firstIndex` on.
    *
-   * The segment continues the log after batch number `header.afterBatch`. Older segments that begin after that batch are
-   * obsolete: they are removed from the map and returned. `chainOf` in recovery.ts does the same at startup.
+   * The new segment supersedes all batches after `header.afterBatch`. Removes and returns the old segments that hold only
+   * such batches, as `chainOf` in recovery.ts does at startup.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;

@@ -20,7 +20,7 @@ export type SegmentStart = Pick<SegmentHeader, "firstIndex" | "previousTerm" | "
 /**
  * When a write to the log opens a new segment file:
  *
- * - `when-full`: only if it does not fit into the current one
+ * - `when-full`: only if the write does not fit into the current segment
  * - `now`: always
  * - `anew`: always, and the new segment replaces the entire old log
  */
@@ -55,8 +55,8 @@ export class LogWriter {
   readonly #seed: number;
   readonly #failed: (error: Error) => void;
   /**
-   * The number and the header checksum of the latest batch, which may not be durable yet. The next batch's header normally
-   * contains `#number` + 1 and `#link`.
+   * `#number` is the number of the latest batch, which may not be durable yet. `#link` is the checksum of that batch's
+   * header. The next batch normally repeats this checksum, which chains the batches together.
    */
   #number = 0;
   #link = 0;
@@ -115,8 +115,8 @@ export class LogWriter {
   }
 
   /**
-   * Writes the batch prepared with `startBatch` into a new segment file, and blocks until it is durable. The batch gets the
-   * sequence number `number` + 1. `afterBatch` and `link` are the number and header checksum of its predecessor.
+   * Writes the batch prepared with `startBatch` into a new segment file, and blocks until it is durable. The new batch is
+   * numbered `number + 1`. In the log it follows batch `afterBatch`, whose header checksum is `link`.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;

@@ -39,10 +39,7 @@ type Done = (error?: Error) => void;
 /** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
 interface Save extends SavedState {
   readonly done: Done;
-  /**
-   * The batches that are already synced. `place` is a batch's position on disk. `entriesEnd` is the position in `entries`
-   * just after the batch's last entry.
-   */
+  /** The batches that are already synced. Each is at `place` on disk, and ends just before `entries[entriesEnd]`. */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
@@ -127,7 +124,7 @@ export class Persister implements LogView {
     return this.#map.lastIndex;
   }
 
-  /** The sequence number of the last durable write. It never decreases, even when a snapshot replaces the log. */
+  /** The number of the last batch that was written durably. It never decreases, even when a snapshot replaces the log. */
   get lastBatch(): number {
     return this.#lastBatch;
   }
@@ -195,7 +192,7 @@ export class Persister implements LogView {
   /**
    * Appends to the log and syncs it, without blocking the event loop. Then calls `done`. Only one save may be in progress.
    *
-   * The index of the first entry is at most `lastIndex` + 1. The entries replace all entries of the log from this index on.
+   * The first new entry must have an index of at most `lastIndex` + 1. Old entries from that index on are discarded.
    * Readers see the new entries just before `done` is called. The log keeps the entry objects, so the caller must not
    * change them.
    *
@@ -319,8 +316,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. The segment must stay while `save` is overwriting any of its
-   * entries. Otherwise the log would begin after the first entry that is being saved.
+   * Returns whether `compact` may drop the oldest segment. A running save may be overwriting entries of that segment. Then
+   * the segment must stay, or the saved entries would lie before the start of the log.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;

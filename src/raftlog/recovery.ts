@@ -30,8 +30,8 @@ import { StoredSegment } from "./stored-segment.ts";
 const chunkBytes = 1024 * 1024;
 
 /**
- * The position of the log's last batch, and the state of the log just before it. At startup, `Persister` needs both to copy
- * this batch, which may not have been synced, into a new segment.
+ * The position of the log's last batch, and the state of the log before that batch. The last batch may never have been
+ * synced, so at startup `Persister` copies it into a new segment.
  */
 export interface LastBatch {
   readonly path: string;
@@ -110,9 +110,10 @@ export function readSegment(disk: Disk, folder: string, name: string, owner: Log
 }
 
 /**
- * Returns the segment files that make up the current log, and adds the paths of the others to `obsoletePaths`. Each header
- * names the batch that its segment follows (`afterBatch`). If that is batch 5, older segments that begin with batch 6 or
- * later are obsolete.
+ * Returns the segment files that make up the current log, and adds the paths of the others to `obsoletePaths`.
+ *
+ * A newer segment can replace older ones. Example: if it continues the log after batch 5 (`afterBatch` is 5), every older
+ * segment that begins with batch 6 or later is obsolete.
  */
 export function chainOf(segments: readonly StoredSegment[], obsoletePaths: string[]): StoredSegment[] {
   const chain: StoredSegment[] = [];
@@ -172,7 +173,7 @@ export class LogScan {
     }
   }
 
-  /** Takes the scan's initial batch number, checksum and hard state from the header of the oldest remaining segment. */
+  /** Starts the scan at the oldest segment, whose `header` gives the initial batch number, checksum and hard state. */
   #startFrom(header: SegmentHeader): void {
     this.#number = header.afterBatch;
     this.#link = header.link;

@@ -76,7 +76,7 @@ export class SegmentAppender {
     this.#fill();
   }
 
-  /** Closes the file. An `append` whose write has started may still call its `done`; a queued one never does. */
+  /** Closes the file. An `append` in progress may still call `done`. An `append` that is only queued never calls `done`. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

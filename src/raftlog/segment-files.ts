@@ -28,9 +28,8 @@ export class SegmentFiles {
   }
 
   /**
-   * Reads the entries with indexes in [from, limit) from `segment`, and appends them to `into`. `bytesLeft` is the budget
-   * for their data, but an empty `into` always gets one entry. Returns the remaining budget, which is negative if an entry
-   * did not fit.
+   * Appends the entries [from, limit) of `segment` to `into`, as long as their data fits into `bytesLeft`. If `into` is
+   * empty, the first entry is appended even if it does not fit. Returns the bytes left: negative if an entry did not fit.
    *
    * Verifies the checksums on every read, because corrupted entries must not reach other members.
    */
@@ -64,9 +63,10 @@ export class SegmentFiles {
   }
 
   /**
-   * Deletes segment files and syncs the folder. After a crash during the call, any subset of them may remain. That is
-   * harmless for superseded segments. Compaction must delete one file per call, oldest first, or a crash could leave a gap
-   * in the log, which recovery rejects.
+   * Deletes segment files and syncs the folder. After a crash during the call, any of the files may remain.
+   *
+   * So compaction must pass one file per call, oldest first, or a crash could leave a gap in the log. Segments that a newer
+   * segment has replaced may be passed together.
    */
   remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
     for (const path of paths) {

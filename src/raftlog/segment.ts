@@ -6,8 +6,8 @@
  *     header       = magic format raftGroup clusterId nodeId firstBatch afterBatch link
  *                    firstIndex previousTerm term hasVote vote commit 00* crc             4096 bytes
  *     magic        = 4 bytes D7 6B 67 73
- *     format       = u16, 2. Format 1 has the same bytes. The new number stops old versions, which cannot read a log
- *                    without entry 1
+ *     format       = u16, 2. Format 1 has the same layout. The number 2 locks out old releases, which cannot read a
+ *                    compacted log
  *     raftGroup    = u16, 0
  *     clusterId, nodeId = id
  *     firstBatch   = u53, the number of the first batch in this segment
@@ -23,9 +23,8 @@
  * starts a new segment. The header fills a memory page of its own. So a later write of a batch never writes the header
  * again, and cannot damage it.
  *
- * A new log starts with batch 1 and entry 1. A log that begins anew after a snapshot starts with a segment whose afterBatch
- * is 0 too. In this segment firstBatch continues the old numbers, and firstIndex and previousTerm say where the snapshot
- * ends.
+ * A new log starts with batch 1 and entry 1. When a snapshot replaces the log, the next segment has afterBatch 0, and
+ * firstIndex is the entry after the snapshot. The batch numbers do not restart.
  *
  * Example: 00000000000000000001-00000000000000000001.log of cluster 00000000000000c1 and node 00000000000000a1 begins with
  *

@@ -47,7 +47,7 @@ export interface ClusterTimeOptions {
 }
 
 /**
- * When the leader last got a reply from a voter in this term, and the wall clock that the voter reported. `heardAtMs` and
+ * What the leader has heard from one voter in this term. `heardAtMs` is when the last reply arrived. `heardAtMs` and
  * `wallAtMs` are on the leader's monotonic clock.
  */
 interface Voter {
@@ -83,21 +83,22 @@ export class ClusterTime {
   /** The lease clock keeps running at least until this monotonic time, in ms. A cached result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
-   * `#progressAtMs` is the last time (monotonic, in ms) at which the applied index had advanced or nothing was left to
-   * apply. The lease clock pauses when that time is too long ago. `#applied` is the applied index at the last `check`.
+   * When `check` last saw progress (monotonic clock, in ms): the applied index had risen above its previous value
+   * `#applied`, or nothing was left to apply. The lease clock pauses after `electionMs` without progress.
    */
   #progressAtMs = 0;
   #applied = 0;
   /**
-   * The highest lease time, in ms, in a heartbeat that this node has sent or received. A new leader resumes the lease clock
-   * from at least this value. `#toldTerm` and `#toldAtMs` are that heartbeat's term and local monotonic time.
+   * Heartbeats carry the time of the lease clock. `#toldMs` is the highest such time that this node has sent or received in
+   * the term `#toldTerm`. If this node becomes the leader, it resumes the lease clock from at least that time. `#toldAtMs`
+   * is when it sent or received that heartbeat (monotonic clock). Both times are in ms.
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * Whether the leader must resynchronize the cluster's wall time with a `clock` command before it proposes anything else.
-   * Wall time is derived from the lease clock, so it falls behind when that clock pauses, as in an election.
+   * Whether the leader's next proposal must be a `clock` command, which corrects the cluster's wall time. The wall time
+   * falls behind whenever the lease clock pauses, for example during an election.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
@@ -165,8 +166,8 @@ export class ClusterTime {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;
-    // There is a new leader: forget the old leader's lease clock, which may have run ahead during a partition. If this
-    // node later led and resumed from that value, leases would expire early.
+    // There is a new leader, so forget the lease clock time from the old one, which may have run ahead in a partition.
+    // Otherwise this node could become leader later, continue from that time, and expire leases too early.
     if (raft.leader === from && term > this.#toldTerm) {
       this.#toldTerm = term;
       this.#toldMs = 0;
@@ -183,8 +184,9 @@ export class ClusterTime {
   }
 
   /**
-   * Call before proposing a command. Updates the lease clock, and proposes a new wall-time offset if one is due. Returns
-   * false if no command may be proposed now: this node is not a serving leader, or the offset could not be proposed yet.
+   * Call before proposing a command. Updates the lease clock, and proposes a `clock` command if the cluster's wall time
+   * needs correcting. Returns false if that proposal fails, or if this node is not a serving leader. The caller must then
+   * not propose its command.
    */
   prepare(): boolean {
     this.#follow(this.#options.clock.monotonicMs());
@@ -217,8 +219,8 @@ export class ClusterTime {
   }
 
   /**
-   * On the leader, records whether applying entries makes progress. Also proposes a `clock` command if the log has been idle
-   * for a long time, or if the cluster's wall time has drifted. Called several times a second.
+   * Called several times a second. The leader notes when it last made progress in applying entries. It also proposes a
+   * `clock` command if the log has been idle for long, or if the cluster's wall time has drifted from the voters' clocks.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -237,8 +239,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the reading of the lease clock to send in a heartbeat. A new leader that does not serve yet sends the last
-   * known reading unchanged: the clock must not advance during an election, and a follower may resume from this value.
+   * Returns the lease clock time to send in a heartbeat. Until a new leader serves requests, it repeats the last time that
+   * it knows, because the lease clock must not advance during an election.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -259,8 +261,8 @@ export class ClusterTime {
   }
 
   /**
-   * Updates the lease clock to the monotonic time `nowMs` if this node is a leader that serves requests. The first such
-   * call in a term starts the clock. On any other node, sets `#servedTerm` to 0.
+   * On a leader that serves requests, advances the lease clock, or starts it if the term is new. On other nodes, marks the
+   * clock as stopped. `nowMs` is the monotonic time.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;

@@ -8,8 +8,8 @@
  * stops, and reports the range of entries in which it diverged. A lost message does no harm, because later hashes reveal
  * the same difference.
  *
- * A node believes only hashes that arrive on connections which it has dialled itself. Any process can say hello as a
- * member, but it cannot answer at the address of a member.
+ * A node trusts only hashes that arrive on its outgoing connections. Any process can connect and claim to be a member, but
+ * only the real member answers at the member's address.
  */
 import type { ByteReader, ByteWriter } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

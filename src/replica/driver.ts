@@ -82,13 +82,13 @@ const applyTurnMs = 4;
  */
 const saveSliceSessions = 512;
 /**
- * While client sessions are being saved for a memtable flush, the driver applies at most this many bytes of entries at
- * once. The limit is low so that the saving can finish: each applied entry may change one more session.
+ * Before a memtable flush, the driver saves all changed client sessions. Meanwhile it applies at most this many bytes of
+ * entries at once. Each entry may change another session, so a high limit could keep the saving from finishing.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
- * Throttles applying while the store's background work lags. At most this many bytes of entries are applied per tick,
- * scaled down to 0 as `LevelDB.pressure` rises to 1.
+ * While the store's background work lags (`LevelDB.pressure` above 0), the driver slows down: in each tick, it applies at
+ * most (1 - pressure) times this many bytes of entries.
  */
 const pressedTickBytesMax = 512 * 1024;
 /**
@@ -129,8 +129,8 @@ export class Driver {
   /** The term in which this node was the leader at the last `#checkRole`, or 0 if it was not the leader. */
   #ledTerm = 0;
   /**
-   * The last term in which this node, as the leader, has applied the first entry of its own term. A leader serves no
-   * requests before that.
+   * The last term in which this node was ready to lead. A new leader is ready, and serves requests, once it has applied the
+   * first entry of its own term.
    */
   #readyTerm = 0;
   /** Linearizable reads that a quorum has confirmed, and that wait for their read index to be applied. Sorted by index. */
@@ -204,8 +204,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a command, and schedules a run of the driver only if Raft accepts the command. So a caller can retry a refused
-   * command on every run without causing a busy loop.
+   * Proposes a command. If Raft accepts it, schedules a run of the driver. A refusal schedules no run: otherwise a caller
+   * that retries on every run would cause a busy loop.
    */
   start(command: Bytes): StartResult {
     const result = this.#raft.start(command);
@@ -214,8 +214,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a membership change; `data` is the encoded new configuration. A refused proposal schedules no run of the
-   * driver, so callers can retry on every run without causing a busy loop.
+   * Proposes a membership change; `data` is the encoded new configuration. Wakes the driver only if Raft accepts the change.
+   * So a caller can retry a refused change whenever the driver runs, without causing a busy loop.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);
@@ -240,11 +240,11 @@ export class Driver {
   }
 
   /**
-   * Stops applying entries, because a snapshot of the state after entry `index` is about to replace the state.
-   * `installed` or `abandonInstall` ends this pause.
+   * Pauses applying entries, so that a snapshot that ends at `index` can replace the state. Call `installed` or
+   * `abandonInstall` to resume.
    *
-   * Returns false, and changes nothing, when that entry is already applied or about to be applied, when another
-   * snapshot is replacing the state, or when the driver has stopped.
+   * Returns false and does nothing if entry `index` is applied or about to be applied, if another snapshot is being
+   * installed, or if the driver has stopped.
    */
   beginInstall(index: number): boolean {
     const takenIndex = this.#appliedIndex + this.#taken.length - this.#next;
@@ -315,7 +315,7 @@ export class Driver {
 
   /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
   flushStore(): void {
-    // Do not flush while a snapshot is being installed. A restart finds either the whole old state or the whole snapshot.
+    // Skip the flush during a snapshot install. This is safe, because the install replaces the state atomically.
     if (this.#isInstalling) return;
     this.#options.store.flushSealed();
     if (this.#appliedIndex === this.#sealedIndex) return;
@@ -343,8 +343,8 @@ export class Driver {
   };
 
   /**
-   * Runs one tick, even if the timer is several ticks late. After a long pause, messages that have already arrived are
-   * handled first. Otherwise the tick could start an election for no reason.
+   * Runs one tick, even if the timer is several ticks late. If the process was paused, first lets the event loop deliver
+   * waiting messages. Otherwise the tick could start an election although a heartbeat has arrived.
    */
   #onTimer(): void {
     if (this.#isStopped) return;
@@ -379,7 +379,7 @@ export class Driver {
    * still makes progress is not stalled.
    */
   #checkStore(): void {
-    // Skip the check if the driver has not tried to apply entries since the last tick, as when late ticks run back to back.
+    // Only an attempt to apply entries can reveal a stall. If two ticks run back to back, there was no attempt in between.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -406,7 +406,7 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Every `writeRateTicks` ticks, tells the store whether writes are rare. If they are, the store merges more files. */
+  /** Every `writeRateTicks` ticks, tells the store whether the write load is low. If so, it merges more eagerly. */
   #reportWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
@@ -416,7 +416,7 @@ export class Driver {
   }
 
   /**
-   * Saves the changed client sessions to the store, and then starts a memtable flush. In this order, the flush holds all
+   * Saves the changed client sessions to the store, and then starts a memtable flush. The flush therefore holds all
    * effects of the applied entries. Saves at most `sessionsMax` sessions: if more remain, returns false without a flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
@@ -488,12 +488,12 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // Each applied entry can change one more session. Save two extra sessions per entry, so that saving catches up and
-        // the flush can start.
+        // The flush can start only when all changed client sessions are saved. Each applied entry may have changed one more
+        // session, so save two more per entry to catch up.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // Compute the limit after `#sealStore`: a full memtable can make it 0, and sealing replaces that memtable.
+      // Compute `bytesMax` after `#sealStore`, which replaces a full memtable. A full memtable can make `bytesMax` 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);

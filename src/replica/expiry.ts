@@ -13,12 +13,12 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * If keys expire faster than the leader deletes them, the delay between expiry and deletion grows. Once the delay has grown
- * by twice this many ms, the leader proposes `expire` commands of the maximum size. Each further step of this many ms
- * allows one more such command in flight, which also slows down the clients' writes.
+ * The leader deletes expired keys faster when it falls behind. If the delay from expiry to deletion has grown by 2 of these
+ * steps, the leader keeps 1 full-size `expire` command in flight; at 3 steps it keeps 2, and so on. These commands also slow
+ * down the clients' writes.
  */
 const delayStepMs = 1_000;
-/** At most this many full-size `expire` commands are in flight. Together they delay a client's write by about 250 ms. */
+/** The most `expire` commands in flight during a backlog. Applying this many full-size commands takes about 250 ms. */
 const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
@@ -41,9 +41,8 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * The smallest delay since the current backlog began, in ms. The delay says how long the oldest expired lease or key has
-   * waited for its deletion. The leader deletes faster only when the delay grows beyond this value, so a long but shrinking
-   * delay after an outage does not slow clients down.
+   * The smallest delay from expiry to deletion since the current backlog began, in ms. The leader speeds up its deletions
+   * only when the delay grows above this baseline. So a large but shrinking backlog does not slow clients down.
    */
   #leastDelayMs = 0;
 
@@ -58,7 +57,8 @@ export class Expiry {
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
-    // Skip a paused lease clock: `prepare` would propose a command, which would run the driver again, without end.
+    // While the lease clock is paused, `prepare` would propose a command, which triggers this method again. Check
+    // `isRunning` first to avoid that endless loop.
     if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
   }
 
@@ -89,8 +89,7 @@ export class Expiry {
   }
 
   /**
-   * Called for each applied command. If it is an `expire` command that this node has proposed, its result says whether more
-   * is left to expire.
+   * Called for each applied command. After an `expire` command of this node, notes whether expired keys or leases remain.
    */
   applied(index: number, result: Result): void {
     if (this.#pending.length === 0 || index < this.#pending[0]!) return;

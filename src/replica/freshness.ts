@@ -32,9 +32,8 @@ export class Freshness {
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The oldest heartbeat whose commit index is not applied yet. Once this node has applied `commit`, its data counts as up
-   * to date at the time `atMs`, when the heartbeat arrived. If this process was just suspended, the heartbeat may be old, so
-   * `atMs` is the time of the last tick instead.
+   * The heartbeat that this node is catching up with. Once the node has applied the log up to `commit`, its data counts as
+   * up to date as of `atMs`. That is when the heartbeat arrived or, if the process was just suspended, when it last ticked.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -59,19 +58,19 @@ export class Freshness {
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // A heartbeat with `commit` 0 says nothing about how far behind this node is, so skip it. In other heartbeats, `held`
-    // (the last committed entry on the leader's disk) may be ahead of `commit`, so use both.
+    // Skip a heartbeat with `commit` 0, as a new leader sends: it does not show how far behind this node is. The leader
+    // caps `commit` at what this node has acknowledged, so also use `held`, the last committed index on the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // Track this heartbeat only if no earlier one is tracked. This node will apply the earlier one's commit index first.
+    // If `#next` still holds an earlier heartbeat, keep it: this node will reach that heartbeat's commit index sooner.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * The time at which this leader last had replies from a quorum. If the process was just suspended, those replies may be
-   * old, so the result is no later than the start of the suspension.
+   * The last time at which a quorum confirmed this leader. Right after the process was suspended, the result is at most the
+   * start of the suspension, because replies that are read only now may be old.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -18,7 +18,7 @@ export interface ClusterLevelOptions {
   readonly driver: Pick<Driver, "isReady" | "applied" | "start" | "sealUpTo">;
   /** Returns the members in the newest configuration, which may not be committed yet. */
   readonly members: () => Members;
-  /** Returns the highest feature level that a member's running build supports, or undefined if it is not connected. */
+  /** Returns the highest feature level that a member supports, or undefined if the member is not connected. */
   readonly supportedBy: (nodeId: NodeId) => number | undefined;
   readonly log: (line: string) => void;
 }
@@ -41,8 +41,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The cluster's feature level, or a higher one that this node has proposed but not applied yet. Valid only on a leader
-   * that has applied all entries of earlier terms, because those entries may also raise the level.
+   * The cluster's feature level, including a raise that this leader has proposed but not yet applied. Valid only after the
+   * leader has applied all entries of earlier terms, because they may raise the level, too.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -90,8 +90,8 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // Flush the new level to the store's files, so that an older build refuses to start on this folder. The level with
-    // which the cluster was formed needs no flush: it is in the first log entries.
+    // Flush the new feature level to disk, so that an older kvraft release refuses to start on this folder. The cluster's
+    // initial level needs no flush, because the first log entries record it.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

@@ -6,7 +6,7 @@ import type { NodeId } from "../raft/types.ts";
 import type { Persister } from "../raftlog/persister.ts";
 import { windowBytesMax } from "./replica-limits.ts";
 
-/** At most this many bytes of entries are in one AppendEntries message, unless a single entry is larger. */
+/** The maximum size of the entries in one AppendEntries message, in bytes. A larger entry is sent alone. */
 const appendBytesMax = 256 * 1024;
 
 /** Creates the Raft core of a node from the settings of its server and from its log. */

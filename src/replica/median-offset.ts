@@ -2,9 +2,9 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns the median of the voters' clock offsets (wall clock minus the cluster's lease clock). If a voter's offset is
- * unknown, uses `presentMs`, the cluster's current offset. With an even number of voters, returns the middle value that is
- * nearer to `presentMs`.
+ * Returns the median of the voters' clock offsets. An offset is a wall clock time minus the lease clock time.
+ * `presentMs` is the offset that the cluster uses now. An unknown offset counts as `presentMs`. If there are two middle
+ * values, the one nearer to `presentMs` wins.
  */
 export function medianOffset(
   configuration: Configuration,

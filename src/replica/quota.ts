@@ -19,8 +19,8 @@ export interface QuotaOptions {
 /** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
 const freeEveryMs = 1_000;
 /**
- * The leader discards old revisions to free space only after disk usage has stayed over the quota for this many ms. So they
- * survive a brief spike in disk usage, such as during a flush or merge.
+ * The leader discards old revisions to free space only after disk usage has stayed over the quota for this many ms. A brief
+ * spike, such as during a flush or merge, therefore costs no history.
  */
 const staysExceededMs = 2_000;
 /** A node over its disk quota runs full compactions of its store, but spends at most this fraction of its time on them. */
@@ -48,8 +48,8 @@ export class Quota {
    */
   #mergedFloor = 0;
   /**
-   * Set while a full compaction is scheduled: the log index that the store must flush first. That flush saves the new
-   * `historyFloor`, without which the compaction could not drop the discarded revisions.
+   * A scheduled full compaction waits until the store has flushed up to this log index; undefined if none is scheduled. The
+   * flush saves `historyFloor`, which tells the compaction which revisions to drop.
    */
   #mergeIndex: number | undefined;
   /** The earliest time for the next full compaction (monotonic ms). The longer the last one took, the longer the wait. */
@@ -98,14 +98,13 @@ export class Quota {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
-    // Flush the memtable, because a log file can be deleted only after the store has saved the changes of its entries.
+    // Flush the memtable, so that old Raft log segments can be deleted.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // If the history floor has risen since this method last compacted the store, flush and compact the whole store.
-    // Automatic compaction is not enough: it estimates garbage from a sample of the keys, and can overlook a few large
-    // values.
+    // If more history was discarded since the last full compaction, flush and compact the whole store to free the space.
+    // Automatic compaction only samples the keys, so it can overlook a few large obsolete values.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
@@ -118,9 +117,8 @@ export class Quota {
 }
 
 /**
- * Returns a safety margin in bytes. When disk usage comes this close to the quota, the node deletes old log entries early,
- * so that it need not refuse writes. The margin is kept small, because a follower that lacks those entries then needs a full
- * snapshot.
+ * Returns a margin in bytes. When disk usage is this close to the quota, the node compacts its log early to avoid refusing
+ * writes. A larger margin would force more lagging followers to fetch a snapshot.
  */
 function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
   return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));

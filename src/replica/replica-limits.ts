@@ -23,8 +23,8 @@ export const snapshotPieceBytes = 256 * 1024;
 /** A snapshot download pauses when this many received pieces are waiting for the store to write them. */
 export const snapshotPiecesAheadMax = 4;
 
-/** Returns the size at which a node with little data flushes its memtable. `bytesMax` is `limits.memtableBytes`. */
+/** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  // An operator who raises the limit wants fewer flushes, and has the memory for that.
+  // If the operator has raised `memtableBytes` above the default, use the full size from the start, for fewer flushes.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

@@ -45,8 +45,8 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * Forces a memtable flush once the Raft log has grown by this multiple of the memtable's maximum size. Otherwise commands
- * that store nothing could grow the log for ever, because only flushed entries can be dropped from it.
+ * The memtable is flushed, even if it is not full, once the Raft log has grown by this factor times `memtableBytes`. Only
+ * flushed entries can leave the log, so commands that store nothing could otherwise grow the log for ever.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -57,11 +57,11 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message to a peer's process over an incoming connection. Returns false when that is not possible. The replica
-   * needs this for two kinds of nodes that it cannot dial:
+   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. Used for peers whose
+   * current address this node does not know:
    *
-   * - A leader whose address is unknown, because the configuration entry that lists it has not arrived yet.
-   * - A member that has moved. Its new address must be committed first, and that may need this member's own vote.
+   * - A leader that is not in this node's list of members yet.
+   * - A member that has moved. Committing the new address may need that member's vote.
    */
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
@@ -70,7 +70,7 @@ export interface AcceptedConnections extends AcceptedPeers {
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /** Returns the highest feature level that a peer's process supports. Undefined if it has not dialled this node. */
+  /** Returns the highest feature level that a peer's process supports. Undefined if the peer has not dialled this node. */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
 }
 
@@ -146,9 +146,9 @@ export class Replica {
     const { env, config, identity, folder } = options;
     this.#options = options;
     this.identity = identity;
-    // The store is opened before the log, for two reasons. First, the store has a lock of its own, which keeps other
-    // processes out even when the lock file of the folder was removed. Opening the log already writes, so the lock must
-    // come first. Second, opening the store removes old files, and on a full disk the log needs that room.
+    // Open the store before the log, because opening the log writes to disk:
+    // - The store's own lock keeps other processes out, even if somebody has deleted the data folder's lock file.
+    // - Opening the store deletes leftover files, which makes room for the log on a full disk.
     this.store = LevelDB.open(env, folder.storeFolder, {
       ...stateRetention,
       createIfMissing: true,
@@ -186,7 +186,7 @@ export class Replica {
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
-  /** The leader's `host:port`, or empty if this node knows no leader. A removed node falls back to a voter's address. */
+  /** The leader's `host:port`. If no leader is known: empty, or a voter's address if this node was removed. */
   get leaderAddress(): string {
     const { leader } = this.raft;
     if (leader !== undefined || !this.#isRemoved) return this.members.addressOf(leader);
@@ -285,7 +285,7 @@ export class Replica {
     return this.peers.close();
   }
 
-  /** Stops the search for members, and stops everything that writes to the store or the log. */
+  /** Stops everything that writes to the store or the log. Also stops the search for members' new addresses. */
   #halt(): void {
     this.driver.stop();
     this.#snapshotFetch.stop();

@@ -56,8 +56,8 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * Gives a slow snapshot sender more time before the download switches to a new leader. This node waits at least the sender's
- * slowest response time multiplied by this factor, unless the last request to the sender has failed.
+ * Before this node abandons a snapshot's sender for a new leader, it waits at least this many times as long as the sender's
+ * slowest answer took. This does not apply if the last request to the sender has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -166,14 +166,14 @@ class Transfer {
   }
 
   /**
-   * Called when `from` offers a snapshot during this transfer. If `from` is another node and the current sender is
-   * unresponsive, aborts the transfer, so that the next offer can start a new one.
+   * Called when the node `from` offers a snapshot during this transfer. Aborts this transfer if its sender is unresponsive
+   * and is not `from`. The next offer can then start a new transfer.
    */
   replaceBy(from: NodeId): void {
     const { clock, silentMs } = this.#options;
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
-    // Extend the timeout for a slow sender, unless the last request to it has failed.
+    // Wait longer for a sender that has been slow before, but only if it answered the last request.
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;
@@ -269,8 +269,8 @@ class Transfer {
   }
 
   /**
-   * Sends a request to the snapshot's sender, and resolves with the decoded reply. Resolves with an error text if the
-   * request is refused, or the reply is malformed or missing. With `isRetried`, a missing reply gives undefined instead.
+   * Sends a request to the snapshot's sender. Resolves with the decoded reply, or with an error text if the request fails.
+   * A caller that retries passes `isRetried`, and then gets undefined instead of the text when no reply arrives.
    */
   async #ask<T>(
     number: number,

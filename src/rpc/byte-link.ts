@@ -55,8 +55,8 @@ export interface LinkOwner {
   /** Called when the socket's send buffer was full and has room again. */
   drained?(): void;
   /**
-   * Called when the peer has finished sending (EOF). If the owner holds an incomplete message, it must call `terminate`. In
-   * all other cases the link closes by itself, as `ByteLink.ended` describes.
+   * Called when the peer has finished sending (EOF). If the EOF cut a message short, the owner must call `terminate`.
+   * Otherwise the link closes by itself (see `ByteLink.ended`).
    */
   ended?(): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
@@ -78,13 +78,12 @@ export interface LinkOptions {
 /**
  * Wraps a socket with output buffering, backpressure and graceful close, for any request-reply protocol.
  *
- * Output: append a message to the writer that `begin` returns, then call `end`. Messages collect until `flush` writes
- * all of them to the socket at once. Call `flush` once in a turn of the event loop. The connection keeps the bytes that
- * the socket does not accept, and sends them when the socket has room.
+ * Output: call `begin`, write a message to the returned writer, and call `end`. Call `flush` once per event loop turn to
+ * send the messages. The link keeps what the socket cannot take yet, and sends it later.
  *
- * Input: the connection passes bytes to its owner, which calls `requestArrived` for each request. If `countIn` was
- * called with `ReadTurns`, the input is limited: the connection reads only a certain amount in each turn of the event
- * loop, and nothing while too many requests have no answer.
+ * Input: the link passes received bytes to its `LinkOwner`, which calls `requestArrived` for each request. To throttle
+ * input, pass a `ReadTurns` to `countIn`. The link then reads a limited amount per turn, and nothing while too many requests
+ * are unanswered.
  */
 export class ByteLink implements SocketHandler {
   /** Optional counters for metrics. The link adds the bytes that it sends and receives to them. */
@@ -137,7 +136,7 @@ export class ByteLink implements SocketHandler {
 
   /** Limits how much input is read in one turn of the event loop. Undefined: everything is read as it arrives. */
   #turns: ReadTurns | undefined = undefined;
-  /** The unprocessed end of a partly processed input chunk. The whole chunk is already charged to the read budget. */
+  /** The part of an input chunk that the owner has not processed yet. `#turns` has already counted these bytes. */
   #rest: Bytes = emptyBytes;
   /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
   #unread: Bytes[] = [];
@@ -201,9 +200,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Starts an outgoing message: append it to the returned buffer, then call `end`. Returns undefined, and starts nothing,
-   * if the connection is closing or its output buffer is full. If the buffer of an incoming connection is full, also
-   * terminates that connection.
+   * Starts an outgoing message: append it to the returned buffer, then call `end`. Returns undefined if the connection is
+   * closing or the output buffer is full. On the server side, a full buffer also terminates the connection.
    */
   begin(): ByteWriter | undefined {
     assert(this.#messageStart < 0, "a message begins after the last one ended");
@@ -313,12 +311,11 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Returns whether the peer has shown a sign of life since the last call. These are signs of life:
+   * Returns whether the peer has shown one of these signs of life since the last call:
    *
-   * - on a connection that the peer has dialled: every byte that arrives
-   * - on a connection that this side has dialled: every answer. The owner calls `heard` for it. Other bytes do not count,
-   *   because they do not show that the peer receives anything
-   * - on both: the socket has room again, because the peer has received bytes
+   * - A reply has arrived (see `heard`).
+   * - The socket's full send buffer has room again, so the peer is receiving.
+   * - Any bytes have arrived. This counts only if the peer has dialled the connection.
    */
   takeHeard(): boolean {
     const hasHeard = this.#hasHeard;
@@ -326,7 +323,7 @@ export class ByteLink implements SocketHandler {
     return hasHeard;
   }
 
-  /** Records that the peer is alive, for `takeHeard`. Call when a reply arrives, which proves that both directions work. */
+  /** Call when a reply arrives, which proves that the connection works in both directions. `takeHeard` reports this. */
   heard(): void {
     this.#hasHeard = true;
   }
@@ -397,8 +394,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Postpones the buffered input until a later turn of the event loop, or until earlier requests are answered. Pauses the
-   * socket if the input buffer is full.
+   * Stops processing input for now. Processing resumes in a later turn of the event loop, or when earlier requests are
+   * answered. If the input buffer is full, also pauses the socket.
    */
   #wait(): void {
     const unreadBytes = this.#rest.length + this.#unreadBytes;
@@ -410,7 +407,8 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // Hold input back only on an open connection. A closing one answers no more requests, so reading might never resume.
+    // Apply backpressure only while the connection is open. A closing connection sends no more replies, so the backpressure
+    // might never end.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
@@ -562,7 +560,7 @@ export class ByteLink implements SocketHandler {
 
 const initialBytes = 1024;
 
-/** Returns an empty output buffer: `writer` after clearing it, or a new one if `writer` is too large to keep. */
+/** Clears `writer` and returns it for reuse. If it has grown too large, returns a new writer instead, to free memory. */
 function reset(writer: ByteWriter): ByteWriter {
   if (writer.length > outputKeptBytesMax) return new ByteWriter(initialBytes);
   writer.clear();

@@ -72,9 +72,9 @@ export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
  * A client's connection to one address. It replaces lost connections by itself. Each call gets a result: the reply, or the
  * reason why there is none. All calls of one turn of the event loop are sent in one write.
  *
- * A connection is silent when the peer does not answer pings. Then the ClientEnd dials a second connection, and keeps the
- * one that answers first. With `keepConnected` it checks its connection all the time, otherwise only while a call waits.
- * Calls that are made while the connection is silent are not sent: they wait for the dial.
+ * The ClientEnd checks the connection with pings while a call waits, or always with `keepConnected`. If the pings get no
+ * answer, the connection is "silent". The ClientEnd then dials a second connection, and keeps the one that answers first.
+ * Meanwhile, new calls wait for the dial.
  */
 export class ClientEnd {
   readonly address: Address;
@@ -232,12 +232,12 @@ export class ClientEnd {
   }
 
   /**
-   * Sends a request and resolves with the body of the reply, or with the reason why there is none. Without a connection it
-   * dials first. `write` appends the body of the request; it is called now or after the dial.
+   * Sends a request, dialling first if necessary. Resolves with the reply's body, or with a failure. `write` appends the
+   * request's body, now or after the dial.
    *
-   * If there is no connection after `connectMsMax` milliseconds, the call fails. The dial continues for the next call. The
-   * promise rejects only for a mistake of the caller: a body of more than `frameBodyBytesMax` bytes (KvraftError
-   * INVALID_ARGUMENT), or an error that `write` throws.
+   * If dialling takes more than `connectMsMax` ms, the call resolves with a failure, but dialling continues.
+   *
+   * Rejects only if `write` throws, or if the body exceeds `frameBodyBytesMax` bytes (KvraftError INVALID_ARGUMENT).
    */
   call(
     method: number,
@@ -268,7 +268,7 @@ export class ClientEnd {
     else this.#dial(this.#connectTimeoutMs);
   }
 
-  /** Sends the calls that `gate` has delayed. If `refusal` is given, fails them with that result instead. */
+  /** Sends the calls that were waiting for the login. If `refusal` is given, fails them with that result instead. */
   release(refusal?: CallResult): void {
     if (refusal !== undefined) for (const call of this.#calls.takeWhere(false)) call.resolve(refusal);
     else if (this.isReady) this.#sendWaiting(this.#connection!);
@@ -288,8 +288,8 @@ export class ClientEnd {
   }
 
   /**
-   * Starts a one-way message. Append its body to the returned writer, then call `endMessage`. Unlike `send`, this needs no
-   * callback.
+   * Starts a one-way message. Append its body to the returned writer, then call `endMessage`. Returns undefined if there is
+   * no connection or the output buffer is full.
    */
   beginMessage(method: number): ByteWriter | undefined {
     return this.#connection?.begin(frameKind.message, method, 0);

@@ -120,8 +120,7 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   /**
    * Starts an outgoing frame: append its body to the returned writer, then call `end`. Returns undefined if the connection
-   * is closing or its output buffer is full. If the buffer of an incoming connection is full, also terminates that
-   * connection.
+   * is closing or the output buffer is full. On the server side, a full buffer also terminates the connection.
    */
   begin(kind: FrameKind, method: number, requestId: number): ByteWriter | undefined {
     const output = this.link.begin();

@@ -23,10 +23,7 @@ import { attemptEveryMs, attemptsMax } from "./wire-limits.ts";
  */
 export type DialFailureKind = "no-listener" | "hang-up" | "silence" | "answer" | "credentials";
 
-/**
- * The result of a dial. `reply` is the peer's answer to the hello (the first message), also when the peer refuses the
- * connection.
- */
+/** The result of a connection attempt. `reply` is the peer's handshake reply, which may be a refusal. */
 export type DialOutcome<Context> =
   | { readonly ok: true; readonly connection: Connection<Context>; readonly reply: HelloReply }
   | {

@@ -73,5 +73,5 @@ export class HeldBytes {
   }
 }
 
-/** Freed memory counts towards the next garbage collection only if a connection frees at least this many bytes at once. */
+/** `changed` adds up freed bytes to decide when to collect garbage. It leaves out amounts smaller than this. */
 const countedBytesMin = 4096;

@@ -94,7 +94,7 @@ export interface Hello {
    * parse it before use.
    */
   readonly clientAddress?: string;
-  /** The highest feature level that the sender supports. A server sends it only if it is above 1, a client only above 2. */
+  /** The highest feature level that the sender supports. A server omits level 1, and a client omits levels 1 and 2. */
   readonly level?: number;
   /**
    * The sender's boot id, and its term and last log index at startup. Undefined for clients, and before the cluster is

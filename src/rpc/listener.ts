@@ -232,8 +232,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Drops the oldest connection that has not completed its handshake. Called when a new connection exceeds
-   * `connectionsMax`: always refusing the new one could lock out a member. Established connections stay, even if idle.
+   * Called when a new connection exceeds `connectionsMax`. Drops the oldest connection that has not completed its handshake,
+   * so that silent connections cannot lock out a member. Never drops an established connection, even an idle one.
    */
   #makeRoom(): void {
     const [oldest] = this.#unaccepted;
@@ -326,7 +326,7 @@ export class Listener<Context = unknown> {
     // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
     // reason.
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
-    // Skip the log for the code `state` (not ready): it is normal while a cluster forms, and the refused member logs it.
+    // The refusal `state` means "not ready", which is normal while a cluster forms. Only the refused member logs it.
     else if (code !== "state") this.#lines.tell(line, text);
     connection.close(text, "refused");
   }

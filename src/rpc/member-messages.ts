@@ -19,7 +19,7 @@
  * - remove: the node is a member, or it was removed.
  * - replace: the old node is a voter and the new one is a learner. Or the old node was removed and the new one is a voter.
  *
- * An address that is not empty has to be the present address of the member. The leader refuses with ErrBehind while a
+ * A member's address in the request must be empty or its current address. The leader refuses with ErrBehind while a
  * learner has not caught up, and with ErrBusy while another change is running. A change that was done already is answered OK
  * and changes nothing.
  *
@@ -52,7 +52,7 @@
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
-/** Identifies a member in a membership change. If `address` is not empty, the leader checks that the member has it. */
+/** Identifies a member in a membership change. */
 export interface NamedMember {
   readonly nodeId: string;
   /** The member's expected address (`host:port`). If it is empty, the leader does not check the address. */

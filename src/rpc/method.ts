@@ -1,7 +1,9 @@
 /**
- * The methods of requests and messages. The numbers are sent over the network, so they never change and are never reused.
- * Clients call the methods 1 to 15 (KVServer). Servers call them, too, when they forward a request of a client. Only servers
- * call the methods 16 to 47 (Raft). The methods from 48 on are for clients, and are never forwarded.
+ * The RPC methods. Their numbers are sent over the network, so they never change and are never reused.
+ *
+ * - 1 to 15 (KVServer): called by clients, and by servers that forward a client's request.
+ * - 16 to 47 (Raft): called only by servers.
+ * - 48 and above: called by clients, and never forwarded.
  */
 export const method = {
   get: 1,

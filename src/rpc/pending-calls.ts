@@ -9,7 +9,7 @@ import { deadlineGrainMs } from "./wire-limits.ts";
  * - `refused`     the server refused the hello
  * - `lost`        the connection broke while the call waited
  * - `deadline`    no reply arrived in time
- * - `dialling`    the call has waited too long for a connection. The dial continues
+ * - `dialling`    the call has waited too long for a connection attempt that is still running
  * - `withdrawn`   the caller gave up the call while it waited for a connection
  * - `full`        too many calls or bytes wait already
  * - `closed`      this ClientEnd was closed

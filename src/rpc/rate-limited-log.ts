@@ -2,9 +2,10 @@ import type { Clock } from "../env/clock.ts";
 import { rateLimitedLinesMax, rateLimitedLinesMs } from "./wire-limits.ts";
 
 /**
- * Logs events that anybody on the network can cause, at a limited rate so that the log cannot fill the disk. In each window
- * of `rateLimitedLinesMs` it writes at most one line per reason, and `rateLimitedLinesMax` lines in total. When the window
- * ends, it summarizes the suppressed lines of each reason as "<last line> (and N more)".
+ * A log for events that anybody on the network can cause. It limits the rate, so that an attacker cannot fill the disk.
+ *
+ * Within `rateLimitedLinesMs`, it logs at most `rateLimitedLinesMax` lines, each with a different `reason`. Afterwards it
+ * summarizes the suppressed lines as "<last line> (and N more)".
  */
 export class RateLimitedLog {
   readonly #clock: Clock;
@@ -12,8 +13,8 @@ export class RateLimitedLog {
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
   /**
-   * For each reason, the last suppressed log line and how many more were suppressed. Once a time window has
-   * `rateLimitedLinesMax` reasons, further ones are counted together under the key "".
+   * The suppressed log lines, by reason: `line` is the latest one, and `more` counts the others. Lines that were suppressed
+   * because of `rateLimitedLinesMax` share the reason "".
    */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 
@@ -36,7 +37,7 @@ export class RateLimitedLog {
     else this.#log(`${line}; more lines like this are left out for up to ${rateLimitedLinesMs} ms`);
   }
 
-  /** Suppresses `line`, but counts it for the summary that `check` logs. Each distinct `reason` takes memory, so use few. */
+  /** Counts `line` instead of logging it. `check` later logs a summary. Use few distinct reasons: each one takes memory. */
   leaveOut(line: string, reason: string): void {
     this.#leftOut.set(reason, { line, more: (this.#leftOut.get(reason)?.more ?? -1) + 1 });
   }

@@ -28,7 +28,7 @@ export class Silence {
     const isLate = nowMs - this.#checkedAtMs > 2 * this.#everyMs;
     this.#checkedAtMs = nowMs;
     if (hasHeard) this.#misses = 0;
-    // Ignore a late check: this process was probably paused, and the peer's bytes may still be unread in the socket.
+    // If this check runs late, count no miss. This process was probably paused, and has not yet read what the peer sent.
     else if (!isLate) this.#misses++;
     return this.#misses;
   }

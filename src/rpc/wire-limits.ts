@@ -27,8 +27,8 @@ export const helloBytesMax = 4096;
 export const helloTextBytesMax = 1024;
 
 /**
- * The maximum number of bytes of the members' addresses in the answer to a hello. This is enough for seventy IPv4 addresses,
- * and leaves room for the other fields.
+ * The most bytes that the list of member addresses may take in the answer to a hello. This is enough for seventy IPv4
+ * addresses, and leaves room for the answer's other fields.
  */
 export const helloServersBytesMax = 1536;
 
@@ -47,8 +47,8 @@ export const helloTimeoutMs = 5000;
 export const outputBytesMax = 64 * 1024 * 1024;
 
 /**
- * Backpressure: while this many bytes of replies are queued for a client that does not read them, the server reads no
- * more of its requests and produces no more replies for it.
+ * Backpressure for a client that does not read its replies. While this many bytes are queued for the client, the server
+ * neither reads nor answers that client's requests.
  */
 export const backlogBytesMax = 1024 * 1024;
 
@@ -70,10 +70,7 @@ export const halfOpenMs = 10_000;
 export const unreadBytesMax = 64 * 1024;
 export const unreadChunksMax = 16;
 
-/**
- * At this interval, a listener drops each connection whose partly received frame has grown by less than
- * `frameProgressBytesMin`.
- */
+/** How often a listener drops the connections that are stuck in the middle of a frame: see `frameProgressBytesMin`. */
 export const frameProgressMs = 5_000;
 /**
  * While a frame is partly received, at least this many more bytes must arrive every `frameProgressMs`. Even a slow modem
@@ -145,14 +142,14 @@ export const attemptsMax = 4;
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The maximum backoff before redialling an unreachable peer. Also the minimum interval between two immediate reconnects,
- * which skip the backoff.
+ * The maximum backoff before redialling an unreachable peer. A lost connection may be redialled without any backoff, but at
+ * most once in this many ms.
  */
 export const backOffMaxMs = 1000;
 
 /**
- * A connection that has lasted this long resets the reconnect backoff. Must be shorter than an election timeout:
- * otherwise frequent disconnects from the leader would grow the backoff until the followers start an election.
+ * The reconnect backoff is reset if a connection has lasted this many ms. Keep this below the election timeout. Otherwise
+ * frequent disconnects could grow the backoff until followers miss the leader's heartbeats and start an election.
  */
 export const stableMs = 100;
 
@@ -172,9 +169,8 @@ export const checkEveryMs = 200;
 export const silentChecks = 3;
 
 /**
- * A listener checks its accepted connections this often. It pings those from which nothing has come since the last check,
- * and closes a connection after `keepAliveMissesMax` such checks in a row. An idle client costs two pings and two pongs a
- * minute.
+ * How often a listener pings the connections that have been silent since its last check. It closes a connection that is
+ * silent at `keepAliveMissesMax` checks in a row. An idle client is pinged twice a minute.
  */
 export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;

@@ -36,8 +36,8 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Unregisters a closed connection. If it was used for sending, falls back to another open connection of the same kind
-   * (control or bulk) from the same peer process, if there is one.
+   * Unregisters a closed connection. If this node was sending on it, switches to another open connection with the same peer
+   * process and purpose, if there is one.
    */
   gone(connection: Connection<ConnectionInfo>): void {
     const { peer, bootId, purpose } = connection.context ?? {};

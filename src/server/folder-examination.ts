@@ -134,8 +134,8 @@ class Examination {
   }
 
   /**
-   * Verifies the files `boots` (this server's starts) and `admitted` (its records of its peers), and sets `#batchMin`.
-   * Skipped until the server is in a cluster, because the files are optional before that.
+   * Verifies two files: `boots`, which lists this server's starts, and `admitted`, which describes the peers and provides
+   * `#batchMin`. Does nothing if the server is not in a cluster yet, because the files need not exist then.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -181,8 +181,8 @@ class Examination {
   }
 
   /**
-   * Reports corruption if the log ends before batch number `#batchMin`, which is known to have been synced. Does nothing if
-   * the log has other damage, because that batch may then exist but be unreadable.
+   * Reports corruption if the Raft log has lost synced writes, that is, if it ends before batch `#batchMin`. Skips a log
+   * with other damage, because the real end of such a log is unknown.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;
@@ -246,8 +246,9 @@ class Examination {
   }
 
   /**
-   * On a server that helped to form the cluster, checks that the first log entry holds the same members as the file
-   * `identity`. The log may still be empty during formation. Also reports a log that is missing, or should not exist.
+   * Checks the Raft log against the file `identity`, and reports:
+   * - a log that is missing, or should not exist. An empty log is fine while the cluster is being formed.
+   * - a first log entry with other members than `identity`. This applies only to servers that formed the cluster.
    */
   #checkBeginning(folder: string, identity: FolderIdentity, { log, firstEntry, findings }: LogCheck): void {
     if (identity.state !== "forming" && identity.state !== "formed" && identity.state !== "joined") {
@@ -265,8 +266,8 @@ class Examination {
         this.#find("CORRUPTION", folder, "no log", `the log of a member of cluster ${identity.clusterId}`);
       return;
     }
-    // Check that the log's first entry lists the same members as the identity. Skip this if the entry was compacted away, or
-    // if the server joined an existing cluster. `#checkApplied` still checks such a log against the store.
+    // The log's first entry must list the same members as the identity file. Skip this check if that entry was compacted
+    // away, or if the server joined later: then its identity file lists no members.
     const firstIndex = identity.origin === undefined ? 1 : restoredEntry.index + 1;
     if (log.firstIndex > firstIndex || identity.state === "joined") return;
     const isForming = identity.state === "forming" && log.lastIndex < firstIndex;

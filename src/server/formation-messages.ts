@@ -36,16 +36,18 @@ export interface FormReply {
   readonly state: FormationState;
   readonly clusterId: string;
   /**
-   * Whether the answering server accepts the request. It does so when both servers have the same list of servers, and
-   * were restored from the same backup or from none. If the request proposes a cluster, the answering server must also
-   * have stored this cluster.
+   * Whether the answering server accepts the request. All of these must hold:
+   *
+   * - Both servers have the same list of servers.
+   * - Both were restored from the same backup, or neither was restored.
+   * - If the request proposes a cluster, the answering server has stored that cluster.
    */
   readonly accepted: boolean;
   /** Says why the request was not accepted. Empty when it was accepted. */
   readonly text: string;
   /**
-   * The highest level that the answering server supports. The level says which commands and formats the cluster may use
-   * (kv/DESIGN.md).
+   * The highest feature level that the answering server supports. A feature level says which commands and formats a cluster
+   * may use (kv/DESIGN.md).
    */
   readonly level: number;
 }

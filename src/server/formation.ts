@@ -48,20 +48,17 @@ const explainEveryMs = 60_000;
 const checksumDigitsShown = 12;
 
 /**
- * Forms a cluster from the servers of a list, at their first start:
+ * Forms a cluster from a list of servers, at their first start:
  *
- * 1. The first server of the list (place 0) asks all others. All must answer that they have the same list, and the same
- *    content in their data folders: nothing, or the same backup. Then the first server creates a cluster id and stores the
- *    state "forming".
- * 2. It sends the cluster id and the members to all servers. Each server stores them with the state "forming".
- * 3. When all have stored them, the first server stores the state "formed". Each other server does so when it gets an answer
- *    from a server with this state.
+ * 1. The first server of the list checks that all others have the same list and the same data (none, or the same backup).
+ * 2. The first server creates a cluster id, and enters the state "forming".
+ * 3. It sends the cluster id and the members to the others, which store them and enter "forming".
+ * 4. When all have done so, the first server enters "formed". The others follow when a "formed" server answers them.
  *
- * Each server writes its state to disk before it tells other servers about it. So it can continue after a crash.
+ * Each server writes its state to disk before announcing it, so formation can continue after a crash.
  *
- * A server that belongs to no cluster stops when another server of the list belongs to a formed one. The stopped server may
- * be a former member that has lost its data folder. Such a member must not vote again, because it may have acknowledged
- * entries that it does not have any more.
+ * A server without a cluster stops if it finds that the cluster is already formed. This server may be a member that has
+ * lost its data folder, and with it acknowledged entries, so it must not vote again.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -74,7 +71,7 @@ export class Formation {
   #waitingFor = "";
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
-  /** When to log each unreachable server's connection error next, in monotonic ms, by its index in the list of servers. */
+  /** Maps an unreachable server's index in the server list to the next time (monotonic ms) to log the connection error. */
   readonly #explainAtMs = new Map<number, number>();
 
   constructor(options: FormationOptions) {
@@ -196,8 +193,8 @@ export class Formation {
   }
 
   #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
-    // Look for an already formed cluster in all replies first. The error of `#checkForming` advises the operator to empty
-    // the data folders, which would destroy such a cluster.
+    // Run `#checkFormed` on all replies before `#checkForming`. An error from `#checkForming` tells the operator to empty
+    // the data folders. That advice would destroy a cluster that has already formed.
     for (const check of [this.#checkFormed, this.#checkForming])
       for (const [at, reply] of replies.entries())
         if (reply !== undefined) check.call(this, this.#options.servers[places[at]!]!, reply);
@@ -210,9 +207,8 @@ export class Formation {
   }
 
   /**
-   * Throws when `server` belongs to a formed cluster, and this server does not. This server may be a former member that has
-   * lost its data. Such a member must not vote again, because it has forgotten its votes and the entries that it has
-   * acknowledged.
+   * Throws if the remote `server` belongs to a formed cluster that this node is not part of. This node may be a member that
+   * has lost its data. It must not vote again, because it has forgotten its votes and its log.
    */
   #checkFormed(server: ListedServer, reply: FormReply): void {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
@@ -229,8 +225,10 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a cluster with another id than the local one. If the local server has no cluster id yet,
-   * throws only if it is the first in the list: the first server creates the id, so it must have lost its data.
+   * Throws if the remote `server` is forming a cluster whose id this node does not have.
+   *
+   * A node that has no cluster id yet passes the check, unless it is first in the list of servers. The first server creates
+   * the id, so it can lack the id only after losing its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -252,8 +250,8 @@ export class Formation {
   }
 
   /**
-   * Creates the cluster id and the list of members, and stores them with the state "forming". Runs on the first server in
-   * the configured list, once all other servers have accepted its request.
+   * Creates the cluster id and the list of members, and stores them with the state "forming". Only the first server in
+   * `servers` does this, once all the others have agreed to form the cluster.
    */
   #begin(replies: readonly FormReply[]): void {
     const { servers, newId, level } = this.#options;
@@ -386,7 +384,7 @@ function formatServer(server: ListedServer): string {
   return titleOf({ address: formatAddress(server), name: server.name });
 }
 
-/** Returns the list of servers as text, with everything that must be the same on all servers. */
+/** Formats each server's address, peer port and name. All servers of a new cluster must agree on this text. */
 function formatServers(servers: readonly ListedServer[]): string {
   return servers
     .map((server) => {

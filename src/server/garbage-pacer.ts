@@ -3,7 +3,7 @@ import type { Traffic } from "../rpc/traffic.ts";
 
 /** A node requests a garbage collection each time it has sent and received this many bytes. */
 const collectEveryBytes = 2 * 1024 * 1024;
-/** The shortest time between two collections, in ms. Without this limit, each large value would cause a collection. */
+/** The shortest time between two garbage collections, in ms. Otherwise each large value would cause one. */
 const pauseMsMin = 25;
 
 /**

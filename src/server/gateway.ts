@@ -57,7 +57,7 @@ export class Gateway {
     return link;
   }
 
-  /** Called after each handshake. If the connection came from `accept`, sets its login and labels its metrics as HTTP. */
+  /** Called after each handshake. For an HTTP client's connection (see `accept`), sets the login and the HTTP metrics. */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;
     context!.login = this.#logins.get(link);

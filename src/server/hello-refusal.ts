@@ -5,7 +5,7 @@ import { type Hello, noId } from "../rpc/hello.ts";
 import type { Greeting } from "../rpc/listener.ts";
 
 /**
- * Returns why this server refuses a hello. Returns undefined when nothing is wrong with the hello. The main rules are:
+ * Checks a hello (a connection's handshake). Returns why this server refuses it, or undefined. The main rules are:
  *
  * - A client must not name a cluster other than this server's.
  * - A peer must name this cluster, support the cluster's feature level, and not be a removed node.

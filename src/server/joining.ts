@@ -26,9 +26,7 @@ export interface JoiningOptions {
   readonly nodeId: NodeId;
   /** The addresses and the name of this node, from its configuration. */
   readonly address: ListedServer;
-  /**
-   * The highest level that this node supports. The level says which commands and formats the cluster may use (kv/DESIGN.md).
-   */
+  /** The highest feature level that this node supports (see kv/DESIGN.md). */
   readonly level: number;
   readonly log: (line: string) => void;
 }
@@ -45,7 +43,7 @@ const askTimeoutMs = 5_000;
 export class Joining {
   readonly #options: JoiningOptions;
   readonly #done = Promise.withResolvers<string>();
-  /** The server to which this node currently sends its join request. This is that server's address for clients. */
+  /** The client-facing address of the server to which this node currently sends its join request. */
   #asked: Address;
   #end: ClientEnd;
   /** True while `#end` asks the contacted server for its peer port. The join request follows after that. */
@@ -138,7 +136,7 @@ export class Joining {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // After an address change, a follower may redirect to its own address. Ignore that redirect and try the next server.
+    // A follower that has taken over the leader's old address may redirect to itself. Then try the next server instead.
     const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
@@ -160,9 +158,8 @@ export class Joining {
   }
 
   /**
-   * Opens the connection for the join request. Without a cluster key or peer certificate, connects to `address` as a client.
-   * Otherwise asks `address` for its peer port, and reconnects there as a peer. That lookup is unauthenticated, which is
-   * safe because the second connection is authenticated.
+   * Opens the connection for the join request. A node with no cluster key or peer certificate connects as a client. Any
+   * other node asks `address` for the peer port, without authentication, and then connects and authenticates there.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

@@ -55,10 +55,7 @@ export interface KVServerOptions {
   readonly env?: Env;
   /** The address of any member of the cluster to join. A server that already belongs to a cluster stays in that cluster. */
   readonly join?: Address;
-  /**
-   * The highest level that the server supports. The level says which commands and formats the cluster may use
-   * (kv/DESIGN.md). Only tests set it.
-   */
+  /** Overrides the highest feature level that the server supports (see kv/DESIGN.md). Only tests set it. */
   readonly level?: number;
   /** Replaces the function that reads the files named in the setting `clusterKey`. Only simulations set this option. */
   readonly readFile?: ReadFile;
@@ -435,7 +432,7 @@ export class KVServer {
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
     const request = decodeFormRequest(frame.reader());
-    // Only the first server in `servers` may propose a new cluster. Check that a proposal comes with its certificate.
+    // Only the first server in `servers` may propose a new cluster, so the sender's certificate must match that server.
     const first = profileOf(this.#config.servers[0]!, this.#level);
     const problem = request.prepare && this.security.problemOfClaim(connection, request.nodeId, first);
     if (problem !== undefined) throw new DecodeError(problem);

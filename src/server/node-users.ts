@@ -21,11 +21,11 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
   readonly eachClient: EachClient;
 }
 
-/** This node retries its own proposal (to add a signing key or to reset authentication) after this timeout, in ms. */
+/** The timeout, in ms, for proposing a new signing key or a reset of authentication. The node then tries again. */
 const proposalMs = 2000;
 /**
- * The minimum interval, in ms, between store flushes caused by changes of users. Each flush creates a file, and a script may
- * make many changes in a row.
+ * With authentication enabled, the node flushes the store after users change, but at most once in this many ms. Each flush
+ * creates a file, and a script may make many changes in a row.
  */
 const flushEveryMs = 1000;
 
@@ -101,8 +101,9 @@ export class NodeUsers {
   }
 
   /**
-   * Flushes the store after permissions have changed. After a crash, a node may need a leader to learn that its latest log
-   * entries are committed. Without the flush, it would meanwhile serve stale reads and backups under the old permissions.
+   * Flushes the store after permissions have changed, so that a restart does not bring back the old permissions. A restarted
+   * node may be unable to replay its latest log entries until it hears from a leader, but it already serves stale reads and
+   * backups.
    */
   #flushChanges(revision: number): void {
     const atMs = this.#options.env.clock.monotonicMs();
@@ -136,8 +137,8 @@ export class NodeUsers {
   }
 
   /**
-   * Logs `line` and deletes the file `auth-reset`. It does no harm if the file survives an error or a crash: the replicated
-   * state records the id of each recent reset, and refuses to apply it again.
+   * Logs `line` and deletes the file `auth-reset`, which requests a reset of authentication. A failed deletion is harmless:
+   * the replicated state remembers the ids of recent resets, and does not apply them twice.
    */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;

@@ -56,8 +56,8 @@ export class OwnAddress {
     const { nodeId, join } = this.#options;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // A newly joined node knows no members until the leader sends it the log. If the node was removed meanwhile, or all
-    // members have moved, it would wait for ever. So repeat the join request to the known servers.
+    // Repeat the join request if this node has joined, but has not received the member list. Just waiting for the list could
+    // take for ever: this node may have been removed meanwhile, or all members may have moved.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);

@@ -9,25 +9,22 @@ export interface Applicant {
   readonly nodeId: NodeId;
   readonly purpose: HelloPurpose;
   /**
-   * Whether this process is accepted as the real owner of its node id (replica/boots/admission.ts). A server on a copied
-   * data folder would claim the same id.
+   * Whether the connecting process has passed the check for a copied or rolled-back data folder
+   * (replica/boots/admission.ts).
    */
   readonly isAdmitted: boolean;
   readonly isMember: boolean;
 }
 
 /**
- * Limits the connections of peers. Any process can claim to be a peer, so without a limit one process could use up the
- * connections that members and clients need.
+ * Limits the incoming connections of peers, so that a process posing as a peer cannot use up all connections.
  *
- * When a peer has too many connections, the oldest is closed: it is probably a hung one that the peer has replaced.
- * Processes that have not passed the checks in replica/boots/admission.ts have a separate quota, so that a server on a
- * copied data folder cannot evict the connections of the real member.
+ * When a peer exceeds its limit, this class closes the peer's oldest connection, which has probably hung.
  */
 export class PeerAdmission {
   /**
-   * Groups of incoming peer connections, each sorted oldest first and with its own limit. The connections of a group have
-   * the same node id and kind (control or bulk), and had the same `Applicant.isAdmitted` when they were opened.
+   * The incoming connections, oldest first, grouped by node id, purpose and `Applicant.isAdmitted`. Each group has its own
+   * limit, so a server on a copied data folder cannot evict the connections of the real member.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

@@ -1,5 +1,5 @@
 /**
- * The file `auth-reset` in a data folder. At its next start, the node proposes a command that disables authentication.
+ * A node that starts with the file `auth-reset` in its data folder proposes a command that disables authentication.
  *
  *     mark := id (16 hexadecimal digits), " ", the time of writing in ms since 1970, "\n"
  *

@@ -6,13 +6,13 @@
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * A peer's process may open this many control connections, and as many bulk connections, before it has passed the checks in
- * replica/boots/admission.ts. Such a process has just restarted, or runs on a copied data folder.
+ * Until a peer's new process has passed the data folder checks (replica/boots/admission.ts), it may open at most this many
+ * connections of each kind (control or bulk).
  */
 export const unadmittedConnectionsMax = 2;
 /**
- * The limit on incoming connections from peers that are not in this server's list of members. A newly joined server has no
- * list yet, so all its peers count. A shortage of file descriptors lowers the limit, down to `unknownPeerConnectionsMin`.
+ * The limit on incoming connections from peers that are not in this server's list of members. Right after this server has
+ * joined, that means all peers. If file descriptors are scarce, the limit can drop to `unknownPeerConnectionsMin`.
  */
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;

@@ -35,14 +35,12 @@ export interface Asker {
 }
 
 /**
- * One request, and the methods that answer it. A protocol adapter makes one object for each request. The service answers
- * each request exactly once, except that it drops pending reads when their connection closes. There are four outcomes:
+ * One request, and the methods that answer it. The service answers exactly once, but drops pending reads when their
+ * connection closes.
  *
- * - *done*: the command was applied. The status is its result, which may be a failure.
- * - *refused*: nothing was appended to the log. The same request would be refused again.
- * - *not done*: nothing was appended to the log. The client may send the request again. The service calls `refused` with a
- *   retryable status.
- * - *unknown*: the command was proposed, and this node does not know its result.
+ * - `done`: the command was applied. The result may still be a failure.
+ * - `refused`: nothing was appended to the log. The status says whether a retry can help.
+ * - `unknown`: the command was proposed, but this node does not know the result.
  */
 export interface Caller extends Asker {
   /** How long the caller waits for an answer, in ms from the arrival of the request. */

@@ -144,8 +144,8 @@ export class ClientRequests {
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
     const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
-    // This node's permissions may be stale, so two kinds of requests get their full check later: those that are redirected
-    // to the leader, and `hash-password`, which `Logins` checks once this node is up to date.
+    // This node's copy of the permissions may be stale, so two cases get only a preliminary check here. The leader checks
+    // the requests that go to it. `Logins` checks `hash-password` once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
     const isCheckedLater = isForLeader || type === "hash-password";
     const problem = isCheckedLater ? gate.earlyRefusalOf(asker, { type }) : gate.refusalOf(asker, { type });

@@ -236,8 +236,7 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
     // Pass a permanent refusal on to the client. Report any other failure as ErrWrongLeader, so that the client retries.
-    // NoKeyValue is not permanent here: it means that the leader is too old to decode the read, and a later leader may be
-    // newer.
+    // NoKeyValue is worth a retry: this leader's software is too old to decode the read, but the next leader's may not be.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

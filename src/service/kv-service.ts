@@ -73,7 +73,7 @@ export class KvService {
    * The key is the number of the batch.
    */
   readonly #unconfirmed = new Map<number, Read[]>();
-  /** Reads that have arrived since the last call of `turnBegins`. */
+  /** New reads that need a read index. `turnBegins` requests one index for all of them. */
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
@@ -128,9 +128,10 @@ export class KvService {
   }
 
   /**
-   * Refuses a command whose sender has no valid login. But if the command was already applied and its result has no
-   * payload, repeats that result instead. The reason is that a command can lock out its own sender, for example by enabling
-   * authentication.
+   * Refuses a command whose sender has no valid login.
+   *
+   * Exception: a retry of an applied command gets the original result, if that result has no payload. The command itself
+   * may have locked the sender out, for example by enabling authentication.
    */
   #turnAway(caller: Caller, command: Command): void {
     const earlier =
@@ -300,9 +301,11 @@ export class KvService {
   }
 
   /**
-   * Fails the pending requests when this node loses the leadership or stops. Proposed commands get "unknown", because they
-   * may still commit. Reads are refused, except those that wait in `#behind` or for a read index from another node: they do
-   * not depend on this node's leadership.
+   * Fails the pending requests when this node loses the leadership or stops. The outcome of a proposed command is reported
+   * as unknown, because it may still commit. Reads are refused.
+   *
+   * Reads that do not need this node to lead keep waiting: those in `#behind`, and those that wait for a read index from
+   * another node.
    */
   lostLeadership(): void {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
@@ -317,8 +320,8 @@ export class KvService {
   }
 
   /**
-   * Handles timeouts; called periodically. Commands past their deadline get "unknown". Reads that have waited more than
-   * `behindMsMax` for this node to catch up are forwarded to the leader.
+   * Handles timeouts; called periodically. If a command is past its deadline, replies that the outcome is unknown. If a read
+   * has waited more than `behindMsMax` for this node to catch up, forwards it to the leader.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -365,8 +368,8 @@ export class KvService {
   }
 
   /**
-   * Whether this node may answer the read without a ReadIndex round. That holds for a stale read of the current state, and
-   * for a read at a fixed revision that this node has reached, because a revision has the same data on every node.
+   * Whether this node may answer without a ReadIndex round. Two kinds of read can qualify: a stale read of the current
+   * state, and a read at a given revision that this node has already applied.
    */
   #hasStateFor(read: Read): boolean {
     // With authentication enabled, even a read at a past revision needs ReadIndex, to get the newest permissions.

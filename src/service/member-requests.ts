@@ -102,8 +102,8 @@ export class MemberRequests {
   }
 
   /**
-   * Called when the ReadIndex round with the id `context` has confirmed this node's leadership. Runs the membership request
-   * that started the round. Returns false if there is none, as for a round that `KvService` started.
+   * Called when a quorum has confirmed this node's leadership for the ReadIndex request `context`. Runs the membership
+   * request that waited for this confirmation. Returns false if none waited, for example because `KvService` asked.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

@@ -116,8 +116,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Gives one connection its turn in the round-robin: answers its next few reads. Returns the cost of the turn, which is 1,
-   * plus 1 for each small read, plus `shareReads` for a large read.
+   * Answers the next few reads of one connection. Returns the cost of this work: a small value costs 1, a large value costs
+   * `shareReads`, and the call itself costs 1.
    */
   #answerShare(queue: ReadQueue<Read>): number {
     const { source, reads } = queue;

@@ -113,8 +113,8 @@ export class ReadyReads {
   }
 
   /**
-   * Answers a range read with one page. Returns Infinity as the reply's size, so that `ReadRotation` moves on to the next
-   * connection. Returns 0 if `#isRefused` has refused the read, or if the read has timed out.
+   * Answers a range read with one page. Returns the read's cost for `ReadRotation`: Infinity, which ends this connection's
+   * turn. The cost is 0 if the read has timed out or `#isRefused` refuses it.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;

@@ -34,8 +34,8 @@ export interface RepliesOptions {
 }
 
 /**
- * Substitutes for the error statuses that clients and members below feature level 4 cannot decode. Like the originals, the
- * substitutes are not retryable.
+ * Clients and members below feature level 4 do not know these error statuses. Each maps to an older status that is sent to
+ * them instead. Neither the new nor the old statuses are retryable.
  */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",
@@ -103,8 +103,8 @@ export class Replies {
   }
 
   /**
-   * Sends an error reply. An ErrSessionEnded reply includes the lease time, which the client needs to open a new session.
-   * For a forwarded request, `facts.leaseMs` gives the lease time that the leader reported.
+   * Sends an error reply. With ErrSessionEnded, adds the time on the cluster's lease clock, which the client needs for a new
+   * session. For a forwarded request, pass the leader's time in `facts.leaseMs`.
    */
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);

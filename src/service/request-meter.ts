@@ -21,7 +21,7 @@ export interface RequestSeries {
   readonly kind: string;
   readonly isWrite: boolean;
   readonly durations: Histogram;
-  /** The newest group of requests. A further request joins it if the arrival time is the same. `turnEnded` clears it. */
+  /** The latest group of answered requests, until `turnEnded`. Requests with the same arrival time join this group. */
   group: RequestGroup | undefined;
 }
 

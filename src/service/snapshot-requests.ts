@@ -34,8 +34,8 @@ interface Reading {
   /** The rows of the snapshot. The scan is closed after the last row. */
   readonly scan: DurableScan;
   /**
-   * The member that reads the snapshot. Undefined for a client. The log must keep the entries after the snapshot while a
-   * member reads it, because the member needs them next.
+   * The member that reads the snapshot; undefined if a client reads it. The member will next need the log entries that
+   * follow the snapshot, so the log must keep them.
    */
   readonly peer: NodeId | undefined;
   /** The connection of the last request for this snapshot. */
@@ -46,8 +46,8 @@ interface Reading {
   sentBytes: number;
   readAtMs: number;
   /**
-   * The serial number of the last snapshot piece that was sent; -1 before the first. `piece` keeps its content, in case the
-   * reply is lost and the receiver retries.
+   * `piece` is the snapshot piece that was sent last. It is kept in case the receiver asks for it again. `number` is the
+   * serial number of that piece, or -1 if none was sent yet.
    */
   number: number;
   piece: SnapshotPiece | undefined;
@@ -95,10 +95,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * The highest log index that compaction may discard. A member that is fetching a snapshot will need all entries after the
-   * snapshot's index. Infinity if no member is fetching one.
+   * The index of the oldest snapshot that a member is fetching, or Infinity if there is none. Compaction must keep the log
+   * entries after this index, because that member needs them next.
    *
-   * Once the log is much larger than a member's snapshot, that member is considered too slow to catch up, and is ignored.
+   * Ignores a member that is so slow that the log has grown much larger than the snapshot (see `heldLogBytesMin`).
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -142,12 +142,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * Handles the end of a connection. Requests that wait for a new snapshot are dropped. For the open snapshots of the
-   * connection, `isInOrder` decides:
+   * Called when a connection has ended. Drops the connection's requests that wait for a new snapshot.
    *
-   * - true: the other side has closed the connection normally. It does not need the snapshots any more, so they are closed.
-   * - false: the connection ended in another way. The snapshots stay open for a few seconds, because the reader may connect
-   *   again and continue.
+   * `isInOrder` is true if the reader has closed the connection normally. Then the reader's snapshots are closed. Otherwise
+   * they stay open for a few seconds, so that the reader can reconnect and continue.
    */
   left(connection: ReplyTo["connection"], isInOrder: boolean): void {
     this.#openings = this.#openings.filter(({ replyTo }) => replyTo.connection !== connection);
@@ -158,7 +156,7 @@ export class SnapshotRequests {
     }
   }
 
-  /** Called periodically. Closes abandoned snapshots, and tries again to open those that wait for a flush of the store. */
+  /** Called periodically. Closes abandoned snapshots, and retries the snapshot requests that wait for a store flush. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [token, reading] of this.#readings) {
@@ -175,8 +173,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Forgets completed snapshot transfers, except the newest `finishedSnapshotsMax`, whose receivers may still retry the last
-   * piece. Affects transfers to members if `isOfPeers` is true, and transfers to clients otherwise.
+   * Forgets old completed snapshot transfers: those to members if `isOfPeers`, otherwise those to clients. Keeps the newest
+   * `finishedSnapshotsMax` transfers, because a receiver may ask for the last piece again.
    */
   #forgetFinished(isOfPeers: boolean): void {
     const finished = [...this.#readings].filter(
@@ -204,9 +202,9 @@ export class SnapshotRequests {
   }
 
   /**
-   * Tries to open a snapshot that includes the changes of all log entries up to `index`. If the store has not synced those
-   * changes to disk yet, requests a flush, and refuses the request once its deadline has passed. Returns true if a reply was
-   * sent, and false if the request must keep waiting.
+   * Tries to answer a request to open a snapshot. The request must wait until the store has flushed all log entries up to
+   * `index`, so this method asks for that flush. If still waiting at `deadlineMs`, the request gets ErrBusy. Returns whether
+   * a reply was sent.
    */
   #settle({ replyTo, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, replies, level } = this.#options;
@@ -218,7 +216,7 @@ export class SnapshotRequests {
     }
     // Include old versions of keys only for a member, which must serve reads at past revisions. Backups omit them.
     const withHistory = peerOf(replyTo) !== undefined && level() >= historyLevel;
-    // A client must not get the keys that sign tokens: it could forge the logins of other users.
+    // A client must not get the secrets that sign login tokens. With them it could log in as any user.
     const limit = peerOf(replyTo) === undefined ? signingKeysKey : localPrefix;
     const scan = store.scanDurable({ limit, withHistory });
     const token = ++this.#tokens;
@@ -288,7 +286,7 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * Limits how far the Raft log may grow for a member that is fetching a snapshot: to this many bytes plus twice the
- * snapshot's size. Beyond that, the log is compacted even though the member will need its entries.
+ * While a member fetches a snapshot, this node keeps the log entries after that snapshot. It stops keeping them once the
+ * log's size reaches this many bytes plus twice the snapshot's size.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

@@ -5,7 +5,7 @@ import type { EntryId } from "../raft/types.ts";
 
 /** One request that waits until a log entry is applied. `Reply` is the object that sends the answer to the client. */
 export interface Waiter<Reply> extends EntryId {
-  /** Sends the answer. Cleared when the request times out; the waiter may stay so that a retry can find its log entry. */
+  /** Sends the answer. Undefined once the request has timed out. */
   reply: Reply | undefined;
   readonly deadlineMs: number;
   /** The id of the user who sent the command. A retry gets the command's result only if it comes from the same user. */
@@ -16,18 +16,18 @@ export interface Waiter<Reply> extends EntryId {
 }
 
 /**
- * The requests that wait for log entries. A waiter has the index **and** the term of its entry. If another leader has put a
- * different entry at the same index, the request must not get the result of that entry.
+ * The requests that wait for their log entries to be applied. Entries are matched by index **and** term, because another
+ * leader may put a different entry at the same index.
  *
- * The requests that wait for the same entry form a linked list. The list stays until the entry is applied, even if all its
- * requests have timed out. A retry can therefore join the list, instead of appending the command a second time.
+ * An entry is tracked until it is applied, even if all its requests have timed out. So a retry can wait for the same entry,
+ * instead of appending the command again.
  */
 export class Waiters<Reply> {
-  /** For each pending log entry, the first request that waits for it. Sorted by log index, the order of applying. */
+  /** The first waiter of each pending log entry, sorted by log index. */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * Maps a session name to the first waiter of each of its pending commands, sorted by sequence number. `join` uses the map
-   * to recognize retries. An empty list is kept for the session's next command, until `takeExpired` removes it.
+   * The pending commands of each session, sorted by sequence number, so that `join` can recognize a retry. Each command is
+   * represented by its first waiter. Empty arrays stay for reuse until `takeExpired` removes them.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
@@ -96,8 +96,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes the waiters whose deadline has passed, and returns their `reply` objects. Exception: the first waiter of a log
-   * entry only loses its `reply` and is not removed, so that `join` still finds the entry.
+   * Removes the waiters whose deadline has passed, and returns their `reply` objects. The waiter that proposed a log entry
+   * stays as a placeholder without a `reply`, so that a retry can still `join` that entry.
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];

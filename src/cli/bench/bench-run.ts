@@ -32,7 +32,7 @@ export class BenchRun {
 
   /** Runs the benchmark, prints its report, and returns the exit status. */
   async run(format: Settings["format"]): Promise<number> {
-    // Try the cleanup before any key is written, so that the benchmark fails early if the user may not delete its keys.
+    // The benchmark deletes its keys at the end. Try that deletion now, to fail early if the user lacks the permission.
     await this.#client.deleteRange({ prefix: this.#plan.prefix });
     const release = this.#context.onInterrupt((status) => {
       this.#interruption = status;

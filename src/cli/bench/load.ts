@@ -31,8 +31,8 @@ export interface LoadResult extends LatencySummary {
 }
 
 /**
- * When a benchmark ends, the waiting times of unsent requests are added to the latency histogram in at most this many
- * groups. Adding them one by one would be slow: too high a `rate` can leave billions of requests unsent.
+ * A benchmark with too high a `rate` can end with billions of unsent requests. To stay fast, `#recordUnsent` splits them
+ * into at most this many groups, and computes one waiting time per group.
  */
 const unsentGroupsMax = 10_000;
 

@@ -16,8 +16,8 @@ const listenMsMax = 10_000;
 const stopMsMax = 5_000;
 
 /**
- * The server processes that `dev` runs. The stdin of each server is a pipe from this process, and the server stops when
- * the pipe closes. When this process is killed, the system closes the pipes, so all servers stop, too.
+ * The server processes that `kvraft dev` runs. They stop even if `kvraft dev` is killed: each server's stdin is a pipe from
+ * this process, and a server stops when that pipe closes.
  */
 export class DevCluster {
   readonly #plan: DevPlan;
@@ -50,7 +50,7 @@ export class DevCluster {
   start(): void {
     const { dataDir, servers } = this.#plan;
     try {
-      // Write a cluster key only if its file is missing or empty. A server that joined later may use a copy of the old key.
+      // Keep an existing cluster key, because a server that was added with --join may use a copy of it.
       const keyPath = devKeyPath(dataDir);
       if (Bun.file(keyPath).size === 0) writeFileSync(keyPath, newClusterKey(), { mode: 0o600 });
       const disk = new BunDisk();

@@ -70,8 +70,8 @@ export function dataDirQuestion(proposal: string): Question<string> {
 }
 
 /**
- * Returns the question for the HTTP address. To avoid port conflicts, the proposed port is raised by `earlierServers`: the
- * number of servers on the same host that are listed before this one.
+ * Returns the question for the HTTP address. `earlierServers` counts the servers listed before this one on the same host. It
+ * is added to the default port, so that each server is offered a different port.
  */
 export function httpQuestion(servers: readonly Address[], earlierServers: number): Question<Address | "off"> {
   return {

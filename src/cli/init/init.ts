@@ -57,7 +57,7 @@ export const initCommand: Command = {
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);
     const text = configurationOf(answers);
-    // Validate the file with `me` set to 0. It may be meant for another machine, so `me: hostname` could fail here.
+    // Validate the file as if this machine were the first server. The file may be meant for a machine with another name.
     const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);

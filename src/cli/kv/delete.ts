@@ -69,7 +69,7 @@ async function deleteKeys(
     }
   } catch (error) {
     if (done === 0) throw error;
-    // The command failed after it had deleted some keys. Exit with `unknown`, so that scripts do not assume "no change".
+    // Some keys may be deleted already. Use the exit status `unknown`, so that scripts do not assume that nothing changed.
     tellError(
       context,
       error,

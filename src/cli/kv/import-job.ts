@@ -11,7 +11,7 @@ const batchKeysMax = 500;
 const batchBytesMax = 512 * 1024;
 /** The maximum number of batches that are sent but not yet acknowledged. At this limit, reading the input pauses. */
 const batchesInFlightMax = 4;
-/** The import assumes that a cluster writes at least this fast, and extends each batch's timeout by the time to write it. */
+/** The slowest write rate that the import expects. A batch's timeout grows by 1 ms for each `bytesPerMs` bytes in it. */
 const bytesPerMs = 1024;
 
 /** The error for an input line that is not a valid JSON record with a key and a value. */

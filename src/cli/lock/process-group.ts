@@ -83,8 +83,8 @@ export class ProcessGroup {
 }
 
 /**
- * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP: a child spawned by Bun does
- * not inherit the setting, so the signal would kill it.
+ * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP to its child. Bun's child
+ * processes do not ignore the signal, and would die.
  */
 function ignoresHangUp(): boolean {
   try {

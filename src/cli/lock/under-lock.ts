@@ -137,8 +137,8 @@ async function runProgram(
       "LockLost",
       `kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}`,
     );
-    // Kill the child before the servers can give the lock to another client. When renewals fail, this client gives the lock
-    // up after 90% of its time to live (`trustedShare`). So the child gets at most the remaining 10% to exit.
+    // Kill the child before another client can get the lock. Example: with a time to live of 10 s, this client considers the
+    // lock lost 9 s after the last renewal (`trustedShare`). That leaves the child at most 1 s to exit.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

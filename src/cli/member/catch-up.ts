@@ -104,7 +104,9 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
   }
 }
 
-/** Limits how long a membership change waits for a leader, for a new server to join, and for an unreachable learner. */
+/**
+ * The timeouts of a membership change. They apply if there is no leader, a new server is missing, or a learner is silent.
+ */
 class Patience {
   readonly #action: string;
   readonly #startMs = performance.now();
@@ -116,8 +118,8 @@ class Patience {
   }
 
   /**
-   * Call after each poll of the member list. Throws when the wait for a leader, a new server or a learner has timed out.
-   * Otherwise returns the name of a server that has not joined yet, if one is known.
+   * Call after each poll of the member list. Returns the name of a server that has yet to join, if one is known. Throws if
+   * it takes too long for a leader to be elected, a new server to join, or a learner to respond.
    */
   check(list: MemberList, found: Found | undefined): MemberName | undefined {
     const nowMs = performance.now();

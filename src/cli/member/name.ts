@@ -31,8 +31,8 @@ export interface FoundNode {
   /** The node's entry in the list of members. Undefined when the node was removed from the cluster. */
   readonly member: MemberStatus | undefined;
   /**
-   * Identifies the node in a `changeMembers` request. `address` is set only if the user chose a member by its address; the
-   * leader then checks that the member still has it.
+   * Identifies the node in a `changeMembers` request. `address` is empty unless the user named the member by address. The
+   * leader refuses the request if that address is outdated.
    */
   readonly reference: { readonly nodeId: string; readonly address: string };
 }

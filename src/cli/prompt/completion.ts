@@ -63,8 +63,7 @@ function bytesOf(word: string): Bytes | undefined {
 
 /**
  * Returns the Tab completions for a partly typed key: up to `keysMax` keys that begin with `typed`. If all matching keys
- * share a prefix longer than `typed`, returns only that prefix. Keys are sorted, so comparing the first and the last match
- * is enough to find the prefix.
+ * share a longer prefix, returns only that prefix: with the keys `user1` and `user2`, `u` completes to `user`.
  */
 async function keysFrom(client: Pick<Client, "scan">, typed: Bytes): Promise<string[]> {
   const range = { prefix: typed, keysOnly: true, timeoutMs: patienceMs };

@@ -161,7 +161,7 @@ function openOrMake(path: string): number {
     writeSync(file, `${historyMark}\n`);
     return file;
   } catch (error) {
-    // Writing `historyMark` failed. Delete the file, or later runs would refuse it as another program's file.
+    // Delete the new file. Without `historyMark` as its first line, kvraft would later take it for another program's file.
     closeSync(file);
     unlinkSync(path);
     throw error;

@@ -42,7 +42,10 @@ class Prompt {
    */
   #label = "";
   #isLooking = false;
-  /** Refreshes `#label`, unless the login was refused: retrying a wrong password delays logins and fills the audit log. */
+  /**
+   * Refreshes `#label` periodically. Skips that after a refused login, because retrying a wrong password would trigger login
+   * throttling and fill the audit log.
+   */
   readonly #lookTimer = setInterval(
     () => this.#label === refusedText || void this.#lookAtCluster(),
     lookEveryMs,

@@ -69,7 +69,7 @@ export class ReplSession {
   readonly #settings: Settings;
   readonly #isForPeople: boolean;
   #client: Client;
-  /** The flags of the last command. They override `#settings`. */
+  /** The flags on the most recently entered line. They override `#settings` for that command. */
   #flags: ReadonlyMap<string, string | undefined> = new Map();
   /** The `txn` ... `end` block that is being entered: its lines so far and its nesting depth. Undefined outside a block. */
   #transaction: { readonly call: Call; readonly lines: Bytes[]; depth: number } | undefined;

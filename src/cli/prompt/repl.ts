@@ -51,7 +51,7 @@ export async function runRepl(
   groups: readonly CommandGroup[],
 ): Promise<number> {
   const session = new ReplSession(context, client, settings, context.stdin.isTerminal, groups);
-  // Ctrl-C may replace the session's client. Close it here, because the caller closes only the original `client`.
+  // After Ctrl-C, `session.client` may be a new client. The caller closes only the original, so close the new one here.
   if (context.stdin.isTerminal) return runPrompt(context, session).finally(() => session.client.close());
   for await (const line of readLines(context.stdin)) {
     const status = await session.run(line);

@@ -16,9 +16,10 @@ export interface ServerSource {
 }
 
 /**
- * Throws a UsageError unless the server is configured by a file argument or by KVRAFT_SERVERS. Also throws if the file was
- * passed with --config instead of as an argument: that flag is for clients, so the server would ignore the file and might
- * use the wrong data folder.
+ * Throws a UsageError unless a file argument or KVRAFT_SERVERS configures the server.
+ *
+ * Also throws if --config takes the place of the file argument. Only clients read that flag, so the server might start with
+ * the wrong data folder.
  */
 export function checkSource(context: Context, call: Call, { path }: ServerSource, command: Command): void {
   if (path !== undefined) return;

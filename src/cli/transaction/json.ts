@@ -50,8 +50,8 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // Always use hex, regardless of --hex and --base64. In JSON, a field's name gives its encoding, as in `keyHex`, and
-    // `#bytesOf` converts each key and value to hex.
+    // `#bytesOf` converts every key and value to hex. --hex and --base64 do not apply to JSON, where a field's name gives
+    // the encoding, as in `keyHex`.
     this.#settings = { ...settings, encoding: "hex" };
     this.#source = source;
   }
@@ -113,7 +113,7 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // A condition applies to a range or to one key. `argumentsMin` excludes the key, so add 1 if no range was given.
+    // A condition without a range needs a key. That is one more argument than `argumentsMin` counts.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)

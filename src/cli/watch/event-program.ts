@@ -26,8 +26,8 @@ export class EventProgram {
   }
 
   /**
-   * Checks that the program exists, so that a typo is found before the first event. If it does not, prints an error and
-   * returns exit status 127.
+   * Returns undefined if the program exists. Otherwise prints an error and returns exit status 127. This reveals a typo
+   * before the first event arrives.
    */
   check(): number | undefined {
     const name = this.#words[0]!;

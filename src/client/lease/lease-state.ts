@@ -19,7 +19,7 @@ export class LeaseState {
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
-  /** Set if the lease belongs to a lock. `Lease.revoke` calls it to revoke the lease and also delete the lock's key. */
+  /** Set only for a lock's lease. `Lease.revoke` calls this function, which revokes the lease and deletes the lock's key. */
   release: ((options: CallOptions) => Promise<void>) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();

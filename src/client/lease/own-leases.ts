@@ -13,8 +13,8 @@ import { Renewals } from "./renewals.ts";
  */
 const grantShareMax = 0.7;
 /**
- * The client stops requesting a lease after this many grants that were too slow (see `grantShareMax`). An election can
- * explain one slow grant. Several mean that the time to live is too short.
+ * If granting a lease takes too long (see `grantShareMax`), the client tries again, up to this many attempts in all. One
+ * slow attempt may be due to an election. Several mean that the time to live is too short.
  */
 const slowGrantsMax = 3;
 /** Before a failed `lease()` or `lock()` call rejects, it waits at most this many ms for its lease to be revoked. */
@@ -68,8 +68,8 @@ export class OwnLeases {
   }
 
   /**
-   * Waits up to `abandonMsMax` for an unused lease to be revoked. Without the wait, a program that closes its client
-   * right after a failed call would cancel the revocation. Errors are ignored, because the lease expires anyway.
+   * Waits up to `abandonMsMax` for `revocation`. A failed call revokes its lease, and the program may close the client as
+   * soon as that call ends, which would cancel the revocation. Ignores errors, because the lease expires anyway.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

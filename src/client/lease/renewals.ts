@@ -83,8 +83,7 @@ export class Renewals {
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
-      // A failed renewal is retried at the next interval. If none succeeds, the timer in `LeaseState` marks the lease as
-      // lost.
+      // Ignore a KVError: the next interval retries. If all renewals fail, `LeaseState` marks the lease as lost.
       if (!(error instanceof KVError)) throw error;
     } finally {
       for (const lease of leases) lease.isRenewing = false;

@@ -94,9 +94,8 @@ export class Acquisition {
   }
 
   /**
-   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` is true if the queue was
-   * empty. The transaction does not read the other waiters: that result could be too large for the servers to keep and
-   * resend after a lost reply.
+   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` says that the queue was
+   * empty. The transaction does not return the other waiters, because servers keep only small results for retries.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -109,8 +108,8 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // `read` is skipped if the reply was lost and the servers no longer have the result. Leaving `isAlone` false is
-      // safe: it only makes `#tryOnce` read the queue to see who is first.
+      // Whether the lock's queue was empty. Stays false if the transaction's result is lost. That is safe: `#tryOnce` then
+      // reads the queue to see who is first.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -130,9 +129,8 @@ export class Acquisition {
   }
 
   /**
-   * Waits until this call's key is first in the lock's queue, and returns the revision of the read that showed this.
-   * Returns undefined if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one
-   * waiter.
+   * Waits until this waiter's key is first in the lock's queue. Returns a revision at which the key was first, or undefined
+   * if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one waiter.
    */
   async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
     while (!lease.lost.aborted) {
@@ -152,8 +150,8 @@ export class Acquisition {
   }
 
   /**
-   * Runs one request of the acquisition. Returns undefined if the lease is lost or `waitMs` runs out during the request,
-   * or if a temporary error occurs while waiting behind a holder. Throws on any other error, or if the user aborts.
+   * Runs `request` and returns its result. Returns undefined if the lease is lost or `waitMs` runs out meanwhile. While
+   * another program holds the lock, a temporary error gives undefined, too. Throws on other errors and on the user's abort.
    */
   async #step<T>(
     lost: AbortSignal | undefined,
@@ -189,7 +187,7 @@ export class Acquisition {
     return new Lock(place);
   }
 
-  /** Watches the holder's key for a deletion after `revision`, and marks the lock as lost if one occurs. */
+  /** Watches the key with which this client holds the lock. If it is deleted after `revision`, marks the lock as lost. */
   async #watchOwnKey({ key, fence, state }: Place, revision: number): Promise<void> {
     const signal = state.lost;
     for (let isFirst = true; !signal.aborted; isFirst = false) {

@@ -3,8 +3,8 @@
  *
  *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
  *
- * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse its released keys
- * (spare-keys.ts), so the id in a key can be that of an earlier lease.
+ * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse a released key
+ * with a new lease (spare-keys.ts). The key's name then still has the old lease's id.
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { CallOptions } from "../call-options.ts";

@@ -5,8 +5,8 @@ import { deleteOf, readRevision, transactionOf } from "../compound-writes.ts";
 import { hasCode } from "../kv-error.ts";
 
 /**
- * Releases a lock: revokes its lease and deletes the holder's key. The key is deleted explicitly because a put may have
- * detached it from the lease, and it would otherwise block the lock for ever. Succeeds if the lock is already gone.
+ * Releases a lock: revokes the lease and deletes the holder's key. Revoking alone is not enough, because a put may have
+ * detached the key from the lease. Succeeds if the lock is already gone.
  */
 export async function release(
   send: SendChange,

@@ -1,9 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/**
- * A client creates a new key for this many acquisitions of one lock. After that, it reuses the keys that it has released.
- */
+/** A client begins to reuse its keys for a lock once it has acquired and released that lock this many times. */
 const newKeysMax = 8;
 /**
  * To limit memory, `SpareKeys` tracks only the `locksMax` most recently used locks, with up to `keysPerLockMax` keys each.

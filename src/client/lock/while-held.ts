@@ -12,8 +12,8 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It fails on purpose with `ErrLeaseExists`, by
- * granting the same lease twice. The status must show which branch ran, because a retry may get nothing but the status.
+ * Makes a `whileHeld` write fail if the lock is lost: granting one lease twice gives the status `ErrLeaseExists`. An empty
+ * `else` branch would look like success to a retry, which may receive only the status.
  */
 const failure = [grant, grant];
 
@@ -26,8 +26,8 @@ export function withLockCondition(send: SendChange): SendChange {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      // The caller's transaction is nested in the one that checks the lock. Skip the two bytes before its result: the
-      // outer transaction's `isTrue`, and the nested transaction's status.
+      // An outer transaction checks the lock, and contains the caller's transaction. Skip two bytes to reach the caller's
+      // result: the outer transaction's `isTrue`, and the inner transaction's status.
       payload.pass(2);
       return read(payload, head);
     };
@@ -44,8 +44,8 @@ export function withLockCondition(send: SendChange): SendChange {
 }
 
 /**
- * Wraps `transaction` so that it runs only while `lock` is held. A holder keeps the lock until its key is deleted, so it
- * is enough to check that the key's `created` revision still equals `lock.fence`.
+ * Wraps `transaction` so that it runs only while `lock` is held. The lock is held as long as its key exists. So the wrapper
+ * checks that this key's `created` revision still equals `lock.fence`.
  */
 function ifHeld(lock: HeldLock, transaction: Transaction): Transaction {
   if (!Number.isSafeInteger(lock?.fence) || lock.fence < 1)

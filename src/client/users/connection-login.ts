@@ -26,14 +26,11 @@ export class ConnectionLogin implements CallGate {
   /** Identifies the logged-in connection by its handshake reply. After a reconnect, `#end.helloReply` is another object. */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
-  /**
-   * When the last login happened, if the server accepted it as anonymous because authentication was disabled. Infinity in
-   * all other cases.
-   */
+  /** The time of the last login if it was anonymous (authentication was disabled). Otherwise Infinity. */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * The calls that were already resent after `ErrUnauthenticated`, to avoid endless retries. The value is the call's
-   * `startedAt`, because call objects are reused.
+   * Remembers the calls that were resent after `ErrUnauthenticated`, to avoid endless retries. Call objects are reused, so
+   * the map stores `startedAt` to tell one use from the next.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -46,8 +43,8 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // Authentication may have been enabled since an anonymous login. Most requests then get `ErrUnauthenticated`, which
-    // triggers a new login. A `users` request never gets that error, so log in again before sending it.
+    // If authentication was off at the last login, it may be on by now. Other requests then get `ErrUnauthenticated`, which
+    // triggers a new login. A `users` request never gets that error, so log in again before sending one.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -64,9 +61,8 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // Resend a call only once if the connection was logged in as a user. An anonymous login may come from a lagging node
-    // that does not know yet that authentication is enabled. Then resend until the attempt times out, so that the client
-    // tries another node.
+    // After a login as a user, resend a call only once. After an anonymous login, keep resending: the node may lag, and not
+    // know yet that authentication is enabled. If the attempt times out, the client tries another node.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);

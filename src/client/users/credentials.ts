@@ -54,7 +54,7 @@ export class Credentials {
     this.#token = undefined;
   }
 
-  /** Call after changing the password of `user`. If this client logs in with that password, it switches to the new one. */
+  /** Call after changing the password of `user`. If this client logs in as `user` by password, it adopts the new one. */
   passwordChanged(user: string, password: string): void {
     if (this.#given.type !== "password" || this.#given.user !== user) return;
     this.#given = { type: "password", user, password };

@@ -43,8 +43,8 @@ export function readUsers(core: ClientCore, name: string, options: CallOptions):
 }
 
 /**
- * Fetches the users and roles, and returns the item that `pick` selects. If `pick` finds nothing in a list that was
- * filtered for a non-administrator, rejects with a KVError: the item may exist but be hidden.
+ * Fetches the users and roles, and returns the item that `pick` selects. Rejects with a KVError if `pick` finds nothing and
+ * the caller may not see the whole list, because the item could be hidden.
  */
 export async function pickFromUsers<T>(
   core: ClientCore,

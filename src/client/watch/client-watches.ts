@@ -42,10 +42,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
    * asks for the revision with one request.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
-  /**
-   * The watches that have reported a server failure through `onDelay`. Each calls `onDelay` again once a healthy server is
-   * found.
-   */
+  /** The watches whose `onDelay` was told of a server failure. They get `onDelay(undefined)` once a server works. */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
   #server = "";
@@ -165,8 +162,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   // ---- starting a watch ----
 
   /**
-   * Asks the leader for the current revision, and starts the watch at the following one. Watches that are created in the
-   * same turn of the event loop with the same timeout share one request.
+   * Asks the leader for the current revision R, and starts the watch at R + 1. Watches share one request if they are created
+   * in the same turn of the event loop and have the same timeout.
    */
   #startAtPresent(watch: OpenWatch, timeoutMs: number): void {
     const watches = this.#unplaced.get(timeoutMs) ?? [];
@@ -175,10 +172,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
   }
 
-  /**
-   * Implements `failFast` for a watch with the option `from`: sends a probe request, and fails the watch if no server is
-   * listening.
-   */
+  /** Implements the option `failFast`: sends a test request, and fails the starting watch if no server is listening. */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {
       if (hasCode(error, "Unreachable") && this.#starting.has(watch)) watch.finish(error);

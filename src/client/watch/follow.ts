@@ -12,8 +12,8 @@ export interface FollowUpdate extends WatchUpdate {
    */
   readonly isInitial: boolean;
   /**
-   * True once all keys of the initial scan have been delivered, counting this update. From then on, the updates received
-   * so far add up to the range's content at `revision`.
+   * True for the update that completes the initial scan, and for all later updates. A program that has applied all updates
+   * up to this one then has a full copy of the key range as of `revision`.
    */
   readonly isComplete: boolean;
 }

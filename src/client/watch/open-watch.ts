@@ -33,8 +33,8 @@ export interface WatchOwner {
 type Next = IteratorResult<WatchUpdate, undefined>;
 
 /**
- * The client's state of one watch: the revision it has reached, and a buffer of unread updates. The next page of events
- * is requested only when the buffer is empty, so the buffer holds at most one page or one large revision.
+ * The client's state of one watch: the revision reached so far, and a buffer of unread updates. The watch requests more
+ * events only when the buffer is empty. So the buffer holds at most one page, or one revision that spans several pages.
  */
 export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly id: number;

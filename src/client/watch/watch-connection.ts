@@ -10,7 +10,7 @@ import { type Failure, isDenial, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
-/** The interval between health checks of the server that serves the watches, in ms. A check asks how stale its data is. */
+/** How often the client asks the server of its watches how stale that server's data is (a health check), in ms. */
 const checkEveryMs = 500;
 /**
  * The watches move to another server after this many failed health checks in a row. Counting checks, rather than elapsed
@@ -19,7 +19,7 @@ const checkEveryMs = 500;
 const badChecksMax = 3;
 /** A server fails the health check if its data is more than this many ms out of date: it has no leader, or lags badly. */
 const ageMsMax = 1_000;
-/** The time limit of a request, in ms. It is long, because the answer may wait behind a large value on a slow network. */
+/** The timeout of a request, in ms. It is long, because on a slow network a large watch event can delay the reply. */
 const requestMs = 120_000;
 /** The maximum number of requests in flight. Further watch commands (`WatchOrder`) are queued and sent in batches. */
 const requestsMax = 4;

@@ -13,9 +13,8 @@ export interface FollowOptions extends GivenRange {
   /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;
   /**
-   * If true, the watch also reports new revisions that change no watched key, as an empty update within about 5 seconds.
-   * Use it if you save the last revision to resume from: on a quiet range, the saved revision could otherwise be
-   * compacted.
+   * If true, the watch delivers an empty update within about 5 seconds when only other keys have changed. Use this if you
+   * save the last revision to resume from. Without updates, the saved revision can become too old to resume from.
    */
   readonly progress?: boolean;
   /**

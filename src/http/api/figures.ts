@@ -3,7 +3,7 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import type { Figures, HttpHost } from "../http-host.ts";
 
-/** Sums the request statistics of all reachable members. A follower alone sees few requests: clients prefer the leader. */
+/** Sums the request statistics of all reachable members, because this node may be a follower that gets few requests. */
 export async function figuresOfCluster({
   gateway,
   monitor,

@@ -89,8 +89,8 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // A nested transaction tests whether the key is new (status 201). Fetching the previous record would also show this, but
-  // servers store each result for retries, and that record could be too large to store.
+  // A new key gets status 201, so test in a nested transaction whether the key is new. Do not ask the put for the previous
+  // record instead: the servers keep each result for retries, and a record may be too large to keep.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client
@@ -101,7 +101,7 @@ async function put(call: ApiCall): Promise<HttpResponse> {
     if (!done.isTrue) throw conditionFalse(done.revision);
     return written(done.revision, done.results[0].isTrue ? 201 : 200);
   } catch (error) {
-    // The `isNew` test needs read permission. For a user who may only write, fall back to a plain put.
+    // Testing whether the key is new needs read permission. For a user who may only write, fall back to a plain put.
     if (
       !(error instanceof KVError && error.code === "ErrPermission") ||
       error.outcome !== "refused" ||
@@ -148,7 +148,7 @@ const tagsMax = 16;
 function tagsOf(headers: ApiCall["headers"], name: "If-Match" | "If-None-Match"): Tags | undefined {
   const text = headers.get(name.toLowerCase());
   if (text === undefined || text === "*") return text;
-  // Besides "7", accept W/"7" and a bare 7: compressing proxies add the W/, and shells strip the quotes.
+  // Accept an ETag in three forms: "7", W/"7" (from a compressing proxy), and 7 (a shell has stripped the quotes).
   const tags = text
     .split(",", tagsMax + 1)
     .map((tag) => Number(/^(?:W\/)?("?)(\d{1,15})\1$/.exec(tag.trim())?.[2]));

@@ -127,7 +127,7 @@ function change(route: Omit<Route, "responses" | "answer">, run: (call: ApiCall)
   return { ...route, responses: { 200: "Done" }, answer };
 }
 
-/** Parses a body that is a JSON object of strings. No error quotes a value, which may be a password. */
+/** Parses a body that is a JSON object of strings. Error messages never include the values, which may be passwords. */
 async function textsOf<Name extends string>(
   { body, turns }: ApiCall,
   required: readonly Name[],

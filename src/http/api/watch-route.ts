@@ -30,13 +30,13 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Caches the encoded bytes of updates with a single change. Streams that watch the same keys can then reuse the bytes. */
+/** Caches the encoding of each update that has exactly one event, so that streams watching the same keys can share it. */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
   readonly #call: ApiCall;
   readonly #watch: Watch;
-  /** For a resumed stream: how many changes of its first revision to skip, because the client already has them. */
+  /** A client may reconnect in the middle of a revision. It has already received this many events of that revision. */
   readonly #received: number;
   #keepAlive: Timer | undefined;
   #patience: Timer | undefined;
@@ -70,7 +70,8 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // Builds a progress event. Its id is never below `firstId`, even if the client has reconnected to a lagging server.
+    // Builds a progress event. A lagging server may report a revision from before this stream's start. The event then gets
+    // `firstId`, so that the client does not resume from an older position.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

@@ -3,8 +3,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 const empty: Buffer = Buffer.alloc(0);
 
 /**
- * Bytes in one buffer that grows by doubling. Many tiny pieces therefore cost no more memory than one large piece. The queue
- * never overwrites bytes, so the result of `take` stays valid.
+ * A queue of bytes. It uses one buffer that grows by doubling, so many tiny pushes need no more memory than one large push.
+ * The queue never overwrites bytes, so the result of `take` stays valid.
  */
 export class ByteQueue {
   #buffer = empty;

@@ -121,8 +121,8 @@ export class Exchange {
   }
 
   /**
-   * Writes a large body after the response headers have been sent. If the headers were still buffered, the stream would copy
-   * the body into its buffer, and the original body would not count towards the memory limit.
+   * Waits until the headers are sent, and then writes a large body. Without the wait, the stream would copy the body into
+   * its buffer, and the memory limit would count only one of the two copies.
    */
   async #writeLarge(body: Bytes): Promise<void> {
     this.hold(body.length);

@@ -38,8 +38,8 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * The number of garbage collections still to force, one per call of `#closeOverdue`. It is set when the connections have
-   * released a lot of memory.
+   * After the connections have released much memory, the next few calls of `#closeOverdue` each force a garbage collection.
+   * This field counts those calls down.
    */
   #collections = 0;
   #isClosing = false;

@@ -75,7 +75,7 @@ export class SocketStream implements SocketHandler, Holder {
     this.#count();
   }
 
-  /** Waits until at most `bytesMax` bytes are unsent. Rejects with ClientGone. */
+  /** Waits until at most `bytesMax` bytes are unsent. Rejects with ClientGone if the connection closes or times out. */
   async sent(bytesMax: number): Promise<void> {
     if (this.#output.length > bytesMax) this.drain();
     while (this.#output.length > bytesMax) {

@@ -15,8 +15,8 @@ export class TurnBudget {
   }
 
   /**
-   * Runs `step` in a turn of the event loop that has time left for it. Steps with a small input have their own queue, so
-   * that steps with a large input cannot delay health checks.
+   * Runs `step` as soon as a turn of the event loop has time left. Small and large inputs wait in separate queues, so that a
+   * health check does not wait behind large requests.
    */
   run<T>(step: () => T, inputBytes = Number.POSITIVE_INFINITY): Promise<T> {
     return (inputBytes <= shortStepBytesMax ? this.#short : this.#long).run(step);

@@ -64,8 +64,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command. All work happens in `finish`. The class implements `Execution` only to report its cost in
- * `finishSteps`, which lets the state machine yield to the event loop during a long series of renewals.
+ * Applies a `renew` command. `step` does nothing; `finish` does all the work and counts the leases in `finishSteps`. The
+ * state machine uses that count to decide when to yield to the event loop.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;
@@ -86,8 +86,8 @@ export class RenewExecution implements Execution {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     for (const { principal, ids } of this.#renewals) {
-      // Use the user's current password version (generation), because a renewal does not record one. The leader already
-      // validated the login when the request arrived.
+      // `rightsOf` needs the password version (generation) of the login, which a renewal does not record. Pass the current
+      // version: the leader already checked the login when the request arrived.
       const rights = users.rightsOf({
         principal,
         userGeneration: users.withPrincipal(principal)?.generation ?? 0,

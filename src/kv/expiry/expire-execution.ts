@@ -21,8 +21,8 @@ export class ExpireExecution implements Execution {
   readonly #count: number;
   readonly #upToMs: number;
   /**
-   * The maximum number of expiry index rows to process. Normally this is the command's whole work limit (`#count`). If a
-   * lease has expired, half of the limit is reserved for removing leases.
+   * The maximum number of expiry index rows to process: `#count`, or half of it if a lease has expired. The other half is
+   * then left for removing leases.
    */
   readonly #rowsMax: number;
   /** Scans the expiry index. Undefined if the index has no row at or before `#upToMs`. */
@@ -54,7 +54,7 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // Never stop the scan at a tombstone. Replicas purge tombstones at different times, so their states would diverge.
+    // All replicas must stop at the same row. So never stop at a tombstone: another replica may have purged it already.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);

@@ -3,9 +3,10 @@
  *
  *     "t", timeMs u64 (big endian), key   ->  spanBits u8
  *
- * A row says: this key was given an expiry from `timeMs` (wall time, included) to `timeMs + 2 ** spanBits` (excluded). A
- * later put or deletion leaves the row in place, so only the key's own record has the true expiry time. Example, "a" expires
- * between 300 and 316: 74 000000000000012C 61 -> 04.
+ * The key expires at the wall time `timeMs`, or less than `2 ** spanBits` ms later.
+ * Example: 74 000000000000012C 61 -> 04 says that "a" expires at 300 to 315 ms.
+ *
+ * A row may be outdated, because later puts and deletes leave it in place. The key's own record has the true expiry time.
  */
 import { hashKey } from "../../leveldb/key-hash.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
@@ -53,9 +54,10 @@ export class ExpiryIndex {
   }
 
   /**
-   * Adds a row for a key that expires at the wall time `expires`. The time is rounded down by up to a sixteenth of
-   * `remainingMs`, so that frequent puts of one key share few rows. The key's hash shifts the rounding boundaries, so that
-   * the rows of many keys do not all become due at once.
+   * Adds an index row for a key that expires at the wall time `expires`.
+   *
+   * The row's time is rounded down by up to `remainingMs` / 16, so that repeated puts of a key mostly reuse one row. Each
+   * key rounds to different times, based on its hash, so that many rows do not become due at once.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];
@@ -81,8 +83,8 @@ export function keyOfRow(row: Bytes): Bytes {
 }
 
 /**
- * A row of the expiry index stands for an interval of expiry times. Returns whether `expires` lies in that interval. `row`
- * and `value` are the row's key and value in the store.
+ * Whether the time `expires` lies in the time interval of one row of the expiry index. The row's key (`row`) encodes the
+ * start of the interval, and `value` encodes the length.
  */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);

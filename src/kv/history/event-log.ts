@@ -18,9 +18,8 @@ import {
 /** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
 /**
- * A new row of events starts when the changed keys and values of the current row total about this many bytes, or when that
- * row is `rowMsMax` old. Small rows keep automatic compaction precise, because the history's size and age are recorded only
- * at the start of each row.
+ * Events are stored in rows. A new row starts after about this many bytes of changed keys and values, or after `rowMsMax`.
+ * Automatic compaction knows the history's size and age only at the start of each row, so small rows make it more precise.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -29,7 +28,7 @@ export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
 
-/** The cluster's lease clock, and the offset that converts its readings to wall time, both in ms. */
+/** `clockMs` is the cluster's lease clock. `clockMs + wallOffsetMs` is the wall time. Both fields are in ms. */
 export interface Clocks {
   readonly clockMs: number;
   readonly wallOffsetMs: number;
@@ -61,9 +60,9 @@ export class EventLog {
   #place: RowPlace = { revision: 0, part: 0 };
   /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** The number of revisions that end in `#row`, the batch of events that is being filled. */
+  /** The number of revisions whose last event is in `#row`. */
   #revisions = 0;
-  /** The latest revision with more than one event. If a new row begins at this revision, it continues the previous row. */
+  /** The latest revision with more than one event. `#begin` uses it to detect a row that starts in mid-revision. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;

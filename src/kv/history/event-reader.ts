@@ -31,8 +31,8 @@ export interface EventRow {
 }
 
 /**
- * Returns a store iterator for reading rows of events. The iterator stops at tombstones instead of skipping them. Otherwise
- * a `next` past the last event could take seconds, because millions of deleted client keys may follow in the store.
+ * Returns a store iterator for the rows of events. The iterator does not skip tombstones: millions of deleted client keys
+ * may follow the last event, and skipping them could make one `next` take seconds.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
@@ -50,8 +50,8 @@ export function lastRow(store: Store): EventRow | undefined {
 }
 
 /**
- * Finds the stored row of events that covers `revision` (see `seekRow`), and returns its position and header. Returns
- * undefined if there are no rows.
+ * Returns the position and header of the last row of events that starts at or before `revision`. If all rows start later,
+ * uses the first row. Returns undefined if there are no rows.
  */
 export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
   seekRow(iterator, revision);
@@ -60,9 +60,10 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
 }
 
 /**
- * Yields the events of the revisions from `from` to `to`. `open` is the row of events that is still being filled in memory.
- * It is read instead of its stored copy, which may be missing or incomplete. Closes the iterator. Throws a KvraftError
- * (CORRUPTION) when events are missing.
+ * Yields all events from the revision `from` on, and closes `iterator`. Throws a KvraftError (CORRUPTION) if the events have
+ * a gap, or end before the revision `to`.
+ *
+ * `open` is the newest row of events, which is still being filled in memory. The store's copy of that row is ignored.
  */
 export function* eventsFrom(
   iterator: StoreIterator,
@@ -136,8 +137,8 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 }
 
 /**
- * Returns the row of events at the iterator's position. Returns undefined if there is none, or if the row was written after
- * the iterator was created: the iterator reports such a row as deleted.
+ * Returns the row of events at the iterator's position, or undefined if there is none. A row that is newer than the
+ * iterator looks deleted, and also gives undefined.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

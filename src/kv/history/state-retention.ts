@@ -3,8 +3,8 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { eventPrefix, userKey, userKeysEnd } from "../keys.ts";
 
 /**
- * Configures which history the store keeps: events, and old values of the clients' keys. The store may discard history that
- * is older than the revision passed to `raiseHistoryFloor`. All other rows keep only their current value.
+ * Makes the store keep events, and old values of the clients' keys, back to the revision passed to `raiseHistoryFloor`.
+ * Internal rows, such as leases and sessions, keep only their current value.
  */
 export const stateRetention: Retention = {
   versioned: { start: userKey(emptyBytes), end: userKeysEnd },

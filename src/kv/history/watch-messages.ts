@@ -1,34 +1,33 @@
 /**
- * The wire format of watches. A client controls its watches with instructions (orders), sent with the RPC method Watch. The
- * server pushes events and status changes (notices) with the method WatchNotice. The client chooses each watch's id, which
- * is valid only on that connection.
+ * The wire format of watches. A client sends commands (`WatchOrder`) with the RPC method Watch. The server pushes notices
+ * with the method WatchNotice. The client chooses each watch's id, which is valid only on that connection.
  *
- *     request   := head (rpc/request.ts), order*
- *     answer    := requests varint, notices varint         the head of the answer has the age of the server's state
- *     order     := 0 (open), id varint, from varint, selection
+ *     request   := head (rpc/request.ts), command*
+ *     answer    := requests varint, notices varint         the reply's header says how stale the server's data is
+ *     command   := 0 (open), id varint, from varint, selection
  *                | 1 (resume), id varint                   the server may send the next page with events
  *                | 2 (progress), id varint                 asks for the notice `progress`
  *                | 3 (close), id varint
  *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records), range (key-range.ts)
  *
- *     message   := number varint, notice
- *     notice    := 0 (page), count varint, id varint * count, upTo varint, event*
- *                | 1 (progress), id varint                 the pages before this notice answer the order `progress`
+ *     notice    := number varint, content
+ *     content   := 0 (page), count varint, id varint * count, upTo varint, event*
+ *                | 1 (progress), id varint                 the pages before this notice answer the command `progress`
  *                | 2 (end), id varint, status u8, refusal (rpc/reply.ts)
  *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
  *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
  *
- * After a page, the watch has received all its events up to the revision `upTo`. Events above `upTo` are the first part of
- * one large revision. Watches that get the same page share one notice. The first page of a watch has no events.
+ * A page is a batch of events: see `EventPage`, which explains `upTo`. Watches that get the same page share one notice. The
+ * first page of a watch has no events.
  *
- * The messages of a connection are numbered from 1. An answer reports how many requests the server has received on the
+ * The notices of a connection are numbered from 1. An answer reports how many requests the server has received on the
  * connection, and how many notices it has sent. If the client's own counts differ, a frame was lost or repeated, and the
  * client resumes its watches on a new connection.
  *
  * Example, watch 1 opens for all changes of keys that begin with "a", from revision 5 on. Revision 7 deletes "ab".
  *
- *     order   00 01 05 07 01 61 01 01 62
- *     notice  00 01 01 07 01 07 02 61 62
+ *     command 00 01 05 07 01 61 01 01 62
+ *     content 00 01 01 07 01 07 02 61 62
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";

@@ -1,7 +1,7 @@
 import { hashKey } from "../../leveldb/key-hash.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** The number of hash buckets in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
+/** The number of counters in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
 const counters = 1 << 20;
 /** Counters saturate at this value. A saturated counter is never decremented, because its true count is unknown. */
 const countMax = 255;

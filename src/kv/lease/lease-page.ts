@@ -54,9 +54,10 @@ export function writeLeasePage(
 }
 
 /**
- * Writes one page of the keys attached to a lease. It takes the sorted `keys` from memory, because a scan of the store
- * could stop at the tombstone of a key that has left the lease. The cursor for the next page would then reveal that key to
- * an unauthorized user.
+ * Writes one page of the keys attached to a lease. `keys` must be sorted.
+ *
+ * Do not scan the store instead: it has tombstones of the lease's former keys. The cursor for the next page could point at
+ * such a key, and reveal it to a user who may not read it.
  */
 function writeKeysOfLease(
   output: ByteWriter,

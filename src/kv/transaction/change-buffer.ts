@@ -49,8 +49,8 @@ export class ChangeBuffer {
   #changesMade = 0;
 
   /**
-   * `deletedParts` caches ranges of tombstones, and may be shared by the buffers of one transaction. `passedDeletion` is
-   * called whenever a scan with `keysIn` reaches a key that was deleted in this buffer.
+   * - `deletedParts` caches key ranges that hold only tombstones. The buffers of one transaction may share this cache.
+   * - `passedDeletion` is called each time `keysIn` reaches a key that this buffer has deleted.
    */
   constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
     this.#store = store;
@@ -118,7 +118,7 @@ export class ChangeBuffer {
     return this.#undo.length;
   }
 
-  /** Rolls back all changes that were made since the caller read `mark` from this buffer. */
+  /** Keeps the first `mark` changes, and rolls back all later ones. */
   undoTo(mark: number): void {
     while (this.#undo.length > mark) {
       const { key, change } = this.#undo.pop()!;

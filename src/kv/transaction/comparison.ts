@@ -8,8 +8,9 @@
  *     operand    = bytes for a value, a varint for a number, an id for a lease
  *
  * For a missing key, `created`, `modified` and `count` are 0, and a comparison of its value is always false. A range without
- * keys gives the same result as one missing key. Example, "a" does not exist, which means that its `created` is 0: 02 01 01
- * 01 61 00.
+ * keys gives the same result as one missing key.
+ *
+ * Example: 02 01 01 01 61 00 tests that `created` of the key "a" equals 0, that is, that "a" does not exist.
  */
 
 import type { KeyRecord } from "../../leveldb/record.ts";

@@ -20,7 +20,7 @@ export class DeletedParts {
   /** Key ranges that contain only tombstones. They are sorted and do not overlap. */
   readonly #parts: DeletedPart[] = [];
 
-  /** Returns the exclusive end of the cached range of tombstones that contains `key`, or undefined if there is none. */
+  /** If `key` lies in a cached range of tombstones, returns the end of that range (exclusive). Otherwise undefined. */
   endAt(key: Bytes): Bytes | undefined {
     const part = this.#parts[this.#firstEndingAfter(key)];
     return part !== undefined && compareBytes(part.start, key) <= 0 ? part.end : undefined;
@@ -57,8 +57,8 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Iterates over the keys of the store from `start` on, including tombstones. Skips the ranges of tombstones that are cached
- * in `deleted`, and adds new ones to that cache.
+ * Iterates over the store's keys from `start` on, including deleted keys. As a shortcut, it jumps over the ranges that the
+ * cache `deleted` knows to hold only tombstones. It also adds such ranges to the cache.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;

@@ -207,14 +207,14 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Read the stored record only if some key has an expiry, which is never so below feature level 3. Older builds do not
-    // read it. If the read exceeded `readBytesMax` only on newer builds, the replicas would diverge.
+    // Skip the read if no key has an expiry. This keeps the replicas equal below feature level 3, where no key has one:
+    // older builds never do this read, so it could make a transaction exceed `readBytesMax` on newer builds only.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
   /**
-   * Revokes a lease and deletes its keys. Only the keys are charged against `visitedKeysMax`, not the operation itself, so
-   * that even a lease with `leaseKeysMax` keys can be revoked.
+   * Revokes a lease and deletes its keys. Each key counts towards `visitedKeysMax`, but the lease itself does not. Otherwise
+   * a full lease (`leaseKeysMax` keys) could not be revoked.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
@@ -315,10 +315,7 @@ export class TransactionSteps {
   }
 }
 
-/**
- * Returns whether `status`, which is never OK here, means that `operation` has failed. ErrNoKey is a normal result of a get
- * or a delete, not a failure.
- */
+/** Requires that `status` is not OK. Every such status is a failure, except ErrNoKey from a get or a delete. */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
 }

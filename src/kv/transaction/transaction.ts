@@ -16,7 +16,7 @@
  * The number after an operation's name is its type byte. A transaction's `flags` is 1 if it continues after a failed
  * operation, and 0 if the first failure aborts it.
  *
- * Grants, revocations, and puts with a lease or an expiry need level 3.
+ * Grants, revocations, and puts with a lease or an expiry need feature level 3.
  *
  * Example, put "a" = "b" without a comparison: 00 00 01 03 00 01 61 01 62 00.
  */

@@ -19,8 +19,8 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * Returns the result for a retry of an applied command. This is normally the original result, `kept`. It is ErrResultGone if
- * `kept` is a success that contains data, and the user may no longer run the command.
+ * Returns the original result, `kept`, for a retry of an applied command. If the user has since lost the permission, a
+ * successful result that contains data is replaced by ErrResultGone.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
@@ -28,9 +28,10 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 }
 
 /**
- * Returns the ids of the users who may lose a permission when `change` is applied. The caller must drop the result data that
- * is kept for their retries. Otherwise a user could read it by sending a permitted command with the original's sequence
- * number, because `resultForRetry` checks only the retry. A deleted user can send no command, and is not listed.
+ * Returns the ids of the users who may lose a permission through `change`. Omits a deleted user, who can send no commands.
+ *
+ * The caller must drop the result data that the sessions of these users keep for retries. Otherwise a user could send any
+ * permitted command with an old sequence number, and get the old command's now forbidden data.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

@@ -11,7 +11,7 @@ export interface Login {
 }
 
 /**
- * The login for the servers' own requests. Its `principal` is reserved. It is the largest int32, because the runtime
- * compares larger numbers more slowly.
+ * The login for the servers' own requests. Its reserved user id (`principal`) is the largest int32, because larger numbers
+ * are slower to compare.
  */
 export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

@@ -125,8 +125,8 @@ export function decodePermission(reader: ByteReader): Permission {
 }
 
 /**
- * Decodes a password hash. Throws DecodeError unless it is empty, or is argon2id with the servers' own cost parameters. This
- * keeps plaintext passwords out of the log, as well as hashes that would take gigabytes to verify.
+ * Decodes a password hash, which must be empty or use argon2id with the servers' cost parameters. Throws DecodeError for
+ * anything else, such as a plaintext password or a hash that needs gigabytes of memory to verify.
  */
 export function decodeHash(reader: ByteReader): string {
   const hash = reader.text(hashBytesMax);

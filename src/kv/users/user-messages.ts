@@ -1,5 +1,5 @@
 /**
- * The requests about users. Every node answers them. `head` is the head of rpc/request.ts.
+ * The wire format of requests about users. Any node answers them. `head` is the common request header (rpc/request.ts).
  *
  *     Login        := head, credential          answer: name text, token text, lifeMs varint
  *     credential   := password 0, user text, password text | token 1, token text | certificate 2

@@ -22,7 +22,7 @@ import {
 export interface UsersMeta {
   readonly kind: "meta";
   readonly isEnabled: boolean;
-  /** The permission revision. It grows by 1 with each change of the users. */
+  /** The version number of the users and roles. Each change to them adds 1. */
   readonly revision: number;
   readonly lastPrincipal: number;
   readonly resets: readonly string[];

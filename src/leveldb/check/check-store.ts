@@ -98,7 +98,7 @@ function findManifest(
     const wanted = error.code === "FORMAT" ? "a format that this program knows" : "a whole MANIFEST";
     if (error.code !== "NOT_FOUND")
       findings.push({ code: error.code, file, found: problemOf(error), wanted });
-    // MANIFEST is missing. If the folder has `.run` files, it was lost. Otherwise there is simply no store here.
+    // A missing MANIFEST is damage only if the folder has `.run` files. Otherwise there is simply no store here.
     else if (runs > 0)
       findings.push({
         code: "CORRUPTION",
@@ -202,8 +202,8 @@ function checkParts({ id, parts }: RunState, find: Find): void {
 }
 
 /**
- * A merge moves keys in ascending order from its input runs to its output run. Checks that each input run now begins
- * after the last key of the output run.
+ * Checks an unfinished merge. A merge moves keys in ascending order, so all keys left in the input runs must sort after the
+ * last key of the output run.
  */
 function checkMerge(
   inputs: readonly number[],

@@ -42,8 +42,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which any received row was overwritten. If it is at or below the history floor, the
-   * install fails: nobody can read that row, so a correct sender would have left it out.
+   * The lowest sequence number among the received versions that overwrite an older received version. The install fails
+   * unless this number is above the history floor: a correct sender leaves out old versions that nobody can read.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

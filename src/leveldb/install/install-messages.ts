@@ -28,8 +28,8 @@ export type InstallOrder =
   | { readonly step: "abandon"; readonly install: number };
 
 /**
- * The worker sends this to report the progress or failure of an install, which replaces the store's whole state. It reports
- * success with another message: `installed` in upkeep-messages.ts.
+ * The worker's report on the progress or failure of an install (the replacement of the store's whole state). Success has a
+ * separate message: `installed` in upkeep-messages.ts.
  */
 export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }

@@ -66,16 +66,17 @@ export class Install {
    */
   add(rows: Bytes): void {
     this.#checkTaking();
-    // Copy the rows into shared memory. Posting ordinary memory to the worker would copy it several times more slowly.
+    // Copy the rows into shared memory. This is several times faster than posting an ordinary buffer to the worker.
     const shared = new Uint8Array(new SharedArrayBuffer(rows.length));
     shared.set(rows);
     this.#store.send({ step: "add", install: this.number, rows: shared });
   }
 
   /**
-   * Call after the last `add`. Tells the worker to replace the store's content by the added rows. `state` must be newer
-   * than the store. Until the hook `installed` or `refused` is called, the store may be read but not written, sealed or
-   * flushed. Throws as `add` does.
+   * Tells the worker to replace the store's content by the added rows. Call it after the last `add`. `state` must be newer
+   * than the store's state. Throws as `add` does.
+   *
+   * Until the hook `installed` or `refused` is called, the store may be read, but not written, sealed or flushed.
    */
   finish(state: InstallState): void {
     this.#checkTaking();
@@ -86,8 +87,8 @@ export class Install {
   }
 
   /**
-   * Cancels the install and leaves the store unchanged. Does nothing if it is already over. Not allowed while
-   * `isFinishing`.
+   * Cancels the install and leaves the store unchanged. Does nothing if the install is already over. Do not call this while
+   * `isFinishing` is true.
    */
   abandon(): void {
     if (this.isOver) return;

@@ -1,10 +1,11 @@
 /**
  * A store's rows are streamed in chunks, to another store or into a backup. Each chunk is encoded as follows:
  *
- *     rows = row*, in order, from chunk to chunk as well
+ *     rows = row*
  *     row  = sequence:varint keyLength:varint recordLength:varint key record
  *
- * A row has the format of a row in a block (block.ts). Rows ascend by key. A stream has one of two forms:
+ * A row has the format of a row in a block (block.ts). Rows ascend by key, also across chunks.
+ * A stream has one of two forms:
  *
  * - **Without history**, there is one row for each key that exists, with its newest version.
  * - **With history**, there are also older versions and tombstones: all that a read at the history floor or above can
@@ -60,7 +61,7 @@ export class RowChunk implements RowSource {
   recordEnd = 0;
   sequence = 0;
   isTombstone = false;
-  /** The sequence number of the next newer version of the key; Infinity if this is the newest one. */
+  /** The sequence number of the write that overwrote this row. Infinity if the row is the newest version of its key. */
   newerSequence = Infinity;
   readonly #reader: ByteReader;
   readonly #hasHistory: boolean;

@@ -10,7 +10,7 @@ export interface Leaf {
   readonly high: Uint32Array;
   readonly low: Uint32Array;
   readonly addresses: Uint32Array;
-  /** The position, in the slab list of `MemtableIndex`, of the `LeafSlab` that holds this leaf's memory. */
+  /** Which `LeafSlab` holds this leaf's memory: an index into the list of slabs in `MemtableIndex`. */
   slab: number;
   readonly slabPlace: number;
   count: number;
@@ -24,8 +24,8 @@ const placeBytes = 3 * wordBytes;
 const slabBytes = leavesPerSlab * leafPlaces * placeBytes;
 
 /**
- * A group of memtable index leaves that are allocated together and reused by later memtables. Their entry addresses are
- * in shared memory, so that the worker thread can read them for a flush.
+ * Several leaves of a memtable's index, allocated together. Later memtables reuse them. A leaf lists the addresses of
+ * memtable entries. These lists are in shared memory, so that the worker thread can read them for a flush.
  */
 export class LeafSlab {
   readonly addresses: SharedArrayBuffer;
@@ -70,7 +70,7 @@ export class LeafPool {
     return this.#free.pop() ?? new LeafSlab(false);
   }
 
-  /** Adds slabs to the pool, up to its limit. Requires that no thread uses them. */
+  /** Keeps the full-size slabs for reuse, until the pool is full. No thread may still be using `slabs`. */
   give(slabs: readonly LeafSlab[]): void {
     for (const slab of slabs) {
       if (this.#free.length >= this.#slabsMax) return;

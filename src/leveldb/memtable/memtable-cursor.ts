@@ -7,8 +7,8 @@ import type { Memtable } from "./memtable.ts";
 import type { Place } from "./memtable-index.ts";
 
 /**
- * A cursor over the keys of a memtable as of one moment. It ignores versions written after `stamp` (the memtable's write
- * counter) or above `sequence`. `stamp` must be pinned with `Memtable.pin`. Later writes do not move the cursor.
+ * A cursor over a snapshot of a memtable. `stamp` must come from `Memtable.pin`. The cursor ignores versions written after
+ * that call, and versions above `sequence`. Later writes do not move the cursor.
  */
 export class MemtableCursor implements Cursor {
   readonly #memtable: Memtable;
@@ -75,8 +75,8 @@ export class MemtableCursor implements Cursor {
   nextVersion(): boolean {
     const { index, memory } = this.#memtable;
     const { key, sequence } = this;
-    // Seek to the key's newest version with a lower sequence number. Stepping forward would be wrong: inserts may have
-    // invalidated `#place`, and the next entry may be an overwritten one with the same sequence number.
+    // Search the index for the next older version. Do not just step forward from `#place`: inserts may have moved the
+    // entries, and the next entry may have the same sequence number as the current one.
     this.#go(index.placeOf(key, this.#stamp, sequence - 1));
     const address = index.at(this.#place);
     const isFound = address !== -1 && memory.compareKey(address, key, 0) === 0;
@@ -145,7 +145,7 @@ export class MemtableCursor implements Cursor {
       index.forward(this.#place);
       const address = index.at(this.#place);
       if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // The key has many versions, so skip the rest with a search. Versions sort from new to old, so -1 sorts last.
+      // The key has many versions, so skip the rest. A search for sequence number -1 lands just after the oldest one.
       if (steps === 4) {
         this.#go(index.placeOf(key, -1, -1));
         break;
@@ -155,8 +155,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * After a forward move, skips the versions of the current key that are newer than the cursor's snapshot. Sets
-   * `isBlind` if the key has no visible version. The cursor must start at the key's newest version or at a visible one.
+   * Like `#settleBackward`, but skips the search if the snapshot sees the current version. The cursor must be at the key's
+   * newest version or at a visible one, as it is after a forward move.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);

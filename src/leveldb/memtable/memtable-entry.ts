@@ -83,9 +83,7 @@ export class EntryMemory {
     readStored(row.bytes, row.keyEnd, row.keyEnd + words[at + 1]!, row);
   }
 
-  /**
-   * Fills `life` with the metadata of the entry at `address`: when its key was created, and how many versions it has had.
-   */
+  /** Reads `created`, `count` and `isComplete` of the entry at `address` into `life`. */
   readLife(address: number, life: MutableLife): void {
     const words = this.words[address >>> offsetBits]!;
     const at = (address & offsetMask) >>> 2;

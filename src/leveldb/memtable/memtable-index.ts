@@ -37,8 +37,7 @@ export class MemtableIndex {
   readonly #leaves: Leaf[] = [];
   readonly #directory = new LeafDirectory();
   /**
-   * The binary search over leaves compares their first keys. These keys, except that of leaf 0, have a common prefix of this
-   * many bytes, which the search skips.
+   * The first keys of all leaves except leaf 0 share a prefix of this many bytes. The search for a leaf skips the prefix.
    */
   #shared = Infinity;
   /** Leaves are allocated in groups (slabs). This is the number of leaves already taken from the newest slab. */
@@ -234,8 +233,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Whether the entry at `address` sorts before the search target: it has a smaller key, or is a version of `key` newer
-   * than `stamp` or `sequence`. Skips the first `from` bytes of the keys, which must be equal (with zero padding).
+   * Whether the entry at `address` has a key below `key`, or has the same key and a higher stamp or sequence number.
+   * The first `from` bytes of both keys must be equal, and are not compared. A shorter key counts as padded with zeros.
    */
   #isBefore(address: number, key: Bytes, from: number, stamp: number, sequence: number): boolean {
     const order = this.#memory.compareKey(address, key, from);

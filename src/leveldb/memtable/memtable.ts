@@ -32,15 +32,12 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/**
- * `MemtablePool` keeps this many bytes for indexes per byte that it keeps for keys and values. The ratio is chosen for
- * small values, which need the most index memory per byte.
- */
+/** `MemtablePool` keeps 1 byte of index memory per 4 bytes of keys and values. The ratio is chosen for small values. */
 const leavesPart = 1 / 4;
 
 /**
- * An idle store keeps this many bytes in its `MemtablePool`. The collector frees dropped memory late, so with an empty pool
- * each short burst of writes would raise the memory of the process.
+ * An idle store keeps this many bytes in its `MemtablePool`. With an empty pool, each short burst of writes would allocate
+ * new memory, which the garbage collector is slow to free.
  */
 const restingBytes = 10 * 1024 * 1024;
 
@@ -228,7 +225,7 @@ export class Memtable {
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;
     if (length > 0 && this.#pins[length - 1]! >= this.memory.stamp(address)) return true;
-    // History keeps one version per sequence number, so a write with the same number replaces the old version.
+    // A historical read can see the old version only if the new version has a higher sequence number.
     return (
       this.#versioned !== undefined &&
       sequence > this.memory.sequence(address) &&
@@ -237,13 +234,13 @@ export class Memtable {
   }
 
   /**
-   * Returns the metadata that a put inherits from the key's previous version, at address `older`: when the key was created,
-   * and its version count. A previous version with the same `sequence` is not counted, because the put replaces it.
+   * Returns what a put inherits from the key's previous version: the creation revision and the number of writes so far.
+   * `older` is the address of that version. Several puts with the same `sequence` count as one write.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);
     assert(sequence >= olderSequence, "sequence numbers of a key never go back");
-    // A tombstone needs no special case: `readLife` gives it the count 0, so the put creates the key anew.
+    // If the previous version is a tombstone, `readLife` sets `life.count` to 0, as for a key that never existed.
     const life = this.#life;
     this.memory.readLife(older, life);
     if (olderSequence === sequence && life.count > 0) life.count--;

@@ -53,8 +53,8 @@ export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undef
 }
 
 /**
- * Returns the newest version of `key` in a memtable; undefined if there is none. Ignores versions written after `stamp`
- * (a result of `Memtable.pin`) or above `sequence`.
+ * Returns the newest version of `key` in a memtable; undefined if there is none. Ignores versions with a sequence number
+ * above `sequence`, and versions written after the call of `Memtable.pin` that returned `stamp`.
  */
 export function versionIn(
   memtable: Memtable,

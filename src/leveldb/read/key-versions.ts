@@ -19,7 +19,7 @@ export interface KeyVersion extends Lifetime {
 export interface VersionBounds {
   /** Versions with a higher sequence number are left out. */
   readonly sequence: number;
-  /** Iteration stops after the version that was current at this sequence number. */
+  /** The oldest version to visit is the one that a read at this sequence number would see. */
   readonly floor: number;
 }
 
@@ -30,9 +30,10 @@ interface NewestInLayer extends Life {
 }
 
 /**
- * Iterates over the versions of one key, newest first, back to the one that was current at the history floor. A deletion
- * is omitted if no older value of the key is retained: a merge may drop such a deletion at any time, and must not change
- * the result.
+ * Iterates over the versions of one key, newest first, back to the one that was current at the history floor.
+ *
+ * Skips a deletion if the store retains no older value of the key. A merge may drop such a deletion at any time, and the
+ * result must be the same before and after the merge.
  *
  * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
@@ -44,11 +45,11 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   /** One cursor per memtable or run with unread versions of the key, newest first. Created by the first `next`. */
   #cursors: Cursor[] | undefined;
   /**
-   * `#below[n]` summarizes the key in all memtables and runs older than `#cursors[n]`: when it was created, and how many
-   * versions it had. This is needed because a record may count only the versions in its own memtable or run.
+   * For each cursor, the key's creation and version count according to all older memtables and runs. Example: a memtable has
+   * counted 2 puts of the key, and the older runs have 3. So the newest put is version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
-  /** Deletions that were read but not returned yet. They are returned only if an older value of the key is found. */
+  /** Deletions that are held back until an older put of the key is found. Without such a put, they are never returned. */
   readonly #waiting: KeyVersion[] = [];
   readonly #ready: KeyVersion[] = [];
   #previous = Infinity;

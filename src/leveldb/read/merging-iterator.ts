@@ -36,8 +36,8 @@ export class MergingIterator {
   #cursors: readonly Cursor[] | undefined;
   #current: Cursor | undefined;
   /**
-   * Among all cursors except `#current`, the key that the iteration will reach first; undefined if they are all
-   * exhausted. Until `#current` reaches this key, only `#current` has to move.
+   * The nearest key on which a cursor other than `#current` stands; undefined if the other cursors are all exhausted. Until
+   * `#current` reaches this key, the other cursors need not move.
    */
   #otherKey: Bytes | undefined;
   /** Whether more than one cursor is positioned on the current key. */
@@ -167,8 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns the sequence number that created the current key, and the key's total number of versions. Starts with `newest`,
-   * the metadata from the cursor `current`, and adds the uncounted versions from older memtables and runs.
+   * Returns when the current key was created, and how many versions it has had. `newest` may count only the versions in the
+   * memtable or run that `current` reads, so this method adds the versions from older memtables and runs.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();
@@ -260,7 +260,7 @@ export class MergingIterator {
     return cursor.compareKey(start) < 0 || (end !== undefined && cursor.compareKey(end) >= 0);
   }
 
-  /** Makes the iterator invalid, because it has left its range. */
+  /** Makes the iterator invalid. Called when it moves outside its key range. */
   #end(): void {
     this.#current = undefined;
   }

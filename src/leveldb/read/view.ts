@@ -15,8 +15,8 @@ export interface PinnedMemtable {
 }
 
 /**
- * The state of the store at one moment: the content of the memtables and the runs (sorted files). Until `release`, the
- * view keeps this memory and these files. So flushes, merges and writes do not change what its readers see.
+ * The state of the store at one moment. The view pins the memtables and runs (sorted files) of that moment until `release`,
+ * so later writes, flushes and merges do not affect its readers.
  */
 export class View {
   /** The sequence number of the last write that the view includes. */

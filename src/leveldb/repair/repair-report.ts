@@ -9,7 +9,7 @@ export interface LostKeys {
   readonly last: Bytes | undefined;
 }
 
-/** A file that was damaged or missing. A row is one value or one deletion of a key. */
+/** A damaged or missing file, and how many of its rows (puts and deletions) the repair could read. */
 export interface DamagedFile {
   readonly name: string;
   readonly problem: string;
@@ -36,7 +36,7 @@ export interface Losses {
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
-  /** Write-ahead log files with bad sectors. Writes lost at the very end of the log do not appear in `lostWrites`. */
+  /** Write-ahead log files with bad sectors. If these sectors held the log's last writes, `lostWrites` cannot list them. */
   readonly unreadableLogFiles: readonly string[];
 }
 

@@ -22,9 +22,8 @@ interface Version {
 }
 
 /**
- * Copies the readable rows of table file `number` to `sink` in order, and reports what was lost. `part` is the file's
- * entry in MANIFEST; undefined if MANIFEST is lost. If the file exists but cannot be opened, throws IO_ERROR rather than
- * reporting its rows as lost, because they may be intact.
+ * Copies the readable rows of table file `number` to `sink` in order, and reports what was lost. `part` is the file's entry
+ * in MANIFEST; undefined if MANIFEST is lost. Throws IO_ERROR if the file exists but cannot be opened.
  */
 export function salvageFile(
   env: CheckEnv,
@@ -36,8 +35,8 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Salvage nothing from a file whose footer disagrees with its blocks or with MANIFEST. Its blocks may come from a file of
-  // the same name in another store. Such blocks pass their own checksums, so only the footer reveals them.
+  // Somebody may have overwritten this file, wholly or partly, with a file of the same name from another store. The foreign
+  // blocks have valid checksums, but the footer then disagrees with MANIFEST or with the blocks. If so, salvage nothing.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -64,7 +63,7 @@ export function salvageFile(
   return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
 }
 
-/** Yields the blocks of a file whose checksum is valid, skipping duplicates of a block number. */
+/** Yields a file's blocks. Skips each block that has a wrong checksum, or repeats the last yielded block's number. */
 function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<FoundBlock> {
   if (!disk.exists(path)) return;
   let last = -1;

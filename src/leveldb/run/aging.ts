@@ -1,25 +1,24 @@
 /**
- * Tracks how many bytes of a file become garbage as the history floor (the oldest readable sequence number) rises. Two
- * kinds of rows are counted: versions that have a newer version in the same file, and rows that match the option
- * `dropped`. With these totals the worker can estimate what a merge would free without reading the file.
+ * Estimates how many bytes a merge would free in a file, without reading the file. The answer grows with the history floor,
+ * which is the oldest readable sequence number. Two kinds of rows become garbage as the floor rises:
+ *
+ * - versions that have a newer version in the same file
+ * - rows that match `LevelDBOptions.dropped`
  */
 
-/** `bytes` bytes of a file become garbage once the oldest readable sequence number reaches `floor`. */
+/** A part of a file, of size `bytes`, that becomes garbage once the oldest readable sequence number reaches `floor`. */
 export interface AgingBytes {
   readonly floor: number;
   readonly bytes: number;
 }
 
-/**
- * Each file has a histogram that tells when its bytes become garbage. If the histogram gets more than this many buckets,
- * their width doubles.
- */
+/** An `AgingCounter` keeps at most this many groups of byte counts. When there are more, it joins neighbouring groups. */
 const groupsMax = 16;
 
 export class AgingCounter {
   /**
-   * The histogram's buckets, by number. Example: if `#width` is 8, bucket 2 counts the bytes that become garbage when
-   * the history floor reaches a sequence number from 16 to 23.
+   * Byte counts, grouped by the sequence number at which the bytes become garbage. Example: if `#width` is 8, group 2
+   * covers the sequence numbers 16 to 23.
    */
   #groups = new Map<number, { floor: number; bytes: number }>();
   #width = 1;
@@ -33,12 +32,12 @@ export class AgingCounter {
       return;
     }
     group.bytes += bytes;
-    // A bucket's rows become garbage at different history floors. Record the highest, so that the bucket counts as
-    // garbage only when a merge can drop all its rows.
+    // Keep the highest `floor`. Example: if one row becomes garbage at history floor 17 and another at 20, both count as
+    // garbage from 20 on, when a merge can drop them both.
     if (floor > group.floor) group.floor = floor;
   }
 
-  /** Returns the histogram's buckets in ascending order of `floor`. */
+  /** Returns how many bytes become garbage at which sequence number, lowest sequence number first. */
   take(): AgingBytes[] {
     return [...this.#groups.values()].sort((a, b) => a.floor - b.floor);
   }

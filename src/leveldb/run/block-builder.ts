@@ -6,10 +6,7 @@ import { BlockIndexBuilder } from "./block-index.ts";
 import { packRows, savesEnough, sharedBytesMax } from "./packed-block.ts";
 import type { TableLayout } from "./table-layout.ts";
 
-/**
- * Three varints come before each key: the sequence number, the length of the key and the length of the record. Together
- * they have at most this number of bytes.
- */
+/** The maximum size of a row's header, which has three varints: sequence number, key length and record length. */
 const rowHeaderBytesMax = 24;
 /**
  * Limits a compressed block's uncompressed size to this multiple of the block size. Reading one key decompresses its
@@ -40,7 +37,7 @@ export class BlockBuilder {
   readonly #sink: BlockSink;
   readonly #index = new BlockIndexBuilder();
   readonly #packed = new ByteWriter();
-  /** Size limits for the next block, in bytes: as stored in the file, and before compression. */
+  /** The size limits of the next block in bytes: `#storedBytesMax` after compression, and `#plainBytesMax` before it. */
   readonly #storedBytesMax: number;
   #plainBytesMax: number;
   /** Buffer of the encoded rows that are not written to a block yet. `#offsets` has the start of each. */

@@ -8,23 +8,24 @@ const ways = 4;
 const blocksPerFileMax = 2 ** 24;
 
 /**
- * If a new block would evict another one, `admit` caches it on only one in this many cache misses. A frequently read block
- * still gets cached soon, while blocks that are read once rarely cause an eviction.
+ * When the cache has no free slot for a block, only every 31st miss evicts an old block to make room. So a block that is
+ * read often gets cached soon, and a block that is read once rarely does.
  */
 const missesPerAdmission = 31;
 
 /**
- * A four-way set-associative cache of verified blocks, keyed by file and block number. A new block evicts the oldest one
- * of its set, and blocks of other sets if the cache would exceed its size. Blocks that consist of a single row larger
- * than a page are not cached.
+ * Caches verified blocks by file and block number. Each block maps to one set of four slots, where it replaces the oldest
+ * block. More blocks are evicted if the cache would exceed `bytesMax`.
+ *
+ * A block whose only row is larger than a page is not cached.
  */
 export class BlockCache {
   readonly #sets: number;
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
   /**
-   * For each cache slot, the buffer that holds its block, to be reused after the block is evicted. Undefined if reuse is
-   * unsafe, for example because `get` has returned the block to a caller that may keep it.
+   * The buffer of the block in each cache slot. The cache reuses the buffer after evicting the block. Undefined if reuse is
+   * unsafe, for example because a caller of `get` may still hold the block.
    */
   readonly #pages: (Bytes | undefined)[];
   /** For each cache set, the slot (0 to 3) to evict next. */
@@ -78,8 +79,8 @@ export class BlockCache {
   }
 
   /**
-   * Caches the block `rows`. `page` is the buffer that holds it, as returned by `admit`. The cache reuses `page` after it
-   * evicts the block, so a caller that keeps `rows` must omit `page`.
+   * Caches the block `rows`. `page` is the block's buffer, from `admit`. Omit `page` if you keep using `rows`: the cache
+   * reuses that buffer after evicting the block.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

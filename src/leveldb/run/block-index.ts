@@ -40,8 +40,8 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * `#shared` is the length of the prefix that all keys of the file share. For each separator in the index, `#heads` caches
-   * the four bytes after that prefix, to speed up searches.
+   * All keys of the file have the same first `#shared` bytes. `#heads` holds the next four bytes of each separator (the key
+   * that divides two blocks), to speed up searches.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
@@ -86,13 +86,13 @@ export class BlockIndex {
     return this.#firstBlock(key, 1);
   }
 
-  /** Binary search for the first block whose upper key bound is >= `key`. With `wanted` = 1, the bound must be > `key`. */
+  /** Returns the first block whose upper bound is >= `key` (if `wanted` is 0) or > `key` (if `wanted` is 1). */
   #firstBlock(key: Bytes, wanted: 0 | 1): number {
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
     let to = this.blocks - 1;
-    // The key shares this many leading bytes with the index keys on each side of the search range. All index keys in the
-    // range share the smaller number, so comparisons skip these bytes.
+    // How many leading bytes `key` shares with the separators just below and just above the search range. Every separator
+    // in between matches `key` in min(sharedBelow, sharedAbove) leading bytes, so comparisons skip those bytes.
     let sharedBelow = this.#shared;
     let sharedAbove = this.#shared;
     while (from < to) {
@@ -144,8 +144,8 @@ export function separatorOf(last: Bytes, first: Bytes): Bytes {
     separator[shared]!++;
     return separator;
   }
-  // Where the keys first differ, their bytes are consecutive, so no byte fits between them. Increment a later byte of
-  // `last` instead. Example: "abx" and "b" give "ac".
+  // No byte fits between `last[shared]` and `first[shared]`, so increment a later byte of `last`.
+  // Example: "abx" and "b" give "ac".
   for (let at = shared + 1; at < last.length; at++)
     if (last[at]! < 0xff) {
       const separator = last.slice(0, at + 1);

@@ -83,7 +83,7 @@ export class RowBlock {
     return readU32(this.bytes, this.#offsetsAt + 4 * row);
   }
 
-  /** The offset of the end of the rows. */
+  /** The offset in `bytes` just after the last row. */
   get rowsEnd(): number {
     return this.#offsetsAt;
   }

@@ -63,15 +63,16 @@ export function decodeSample(reader: ByteReader): KeySample {
 }
 
 /**
- * Estimates from sampled keys which fraction of the files' bytes is garbage (`part`, 0 to 1). A tombstone is garbage if its
- * sequence number is at most `historyFloor`. A version is garbage if a row in a newer file overwrote it at or before
- * `historyFloor`. Only a key's newest version in each file counts. `samples` is the number of distinct sampled keys.
+ * Estimates which fraction of the files' bytes is garbage (`part`, 0 to 1). Garbage is what no read at or after
+ * `historyFloor` needs: old tombstones, and versions that a newer file has overwritten.
+ *
+ * The estimate is based on `samples` distinct keys. It sees only the newest version of a key in each file.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /** Maps each key hash to the oldest file seen so far that has the key. The loop goes from new files to old ones. */
+  /** For each key hash, the next newer file that has the key. The loop visits the files from newest to oldest. */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;

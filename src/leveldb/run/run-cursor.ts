@@ -198,8 +198,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Skips the versions of the current key that are newer than `#sequence`. If all versions are too new, the cursor stays
-   * where it was, and `isBlind` is true. Must start at the key's newest version or at a visible one.
+   * Moves to the current key's newest version at or below `#sequence`. If there is none, the cursor does not move, and
+   * `isBlind` is true. The cursor must start on the key's newest version, or already be at or below `#sequence`.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;
@@ -214,8 +214,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves from the oldest version of the current key to its newest version at or below `#sequence`. If all versions are
-   * too new, the cursor stays where it is, and `isBlind` is true.
+   * The cursor is on the oldest version of a key. Moves it to the key's newest version at or below `#sequence`. If all
+   * versions are too new, the cursor stays where it is, and `isBlind` is true.
    */
   #settleBackward(): void {
     if (this.#block === undefined || this.isBlind) return;
@@ -325,8 +325,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Returns true only if the run certainly has no key in [start, end). It may return false even then. This is cheaper than a
-   * seek: it loads at most the block for `start`, and never the next one, which may hold a value of several MB.
+   * A quick test: true means that the run has no key in [start, end), and false means "unknown". Loads at most the block for
+   * `start`. A seek might also load the next block, which can hold a value of several MB.
    */
   #hasNothingBetween(start: Bytes, end: Bytes): boolean {
     const at = this.#run.partOf(start);

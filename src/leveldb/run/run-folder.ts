@@ -212,9 +212,10 @@ function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (
 }
 
 /**
- * Removes the files that a crash left in a store's folder. `LevelDB.open` does this, too, but on a full disk a starting
- * server needs their space before it opens the store. Does nothing if there is no store. If the store is damaged, throws
- * as `LevelDB.open` does, and removes nothing.
+ * Removes the files that a crash left in a store's folder. This lets a server free space on a full disk before it calls
+ * `LevelDB.open`.
+ *
+ * Does nothing if there is no store. If the store is damaged, removes nothing and throws as `LevelDB.open` does.
  */
 export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (line: string) => void): void {
   if (!env.disk.exists(manifestPath(folder))) return;

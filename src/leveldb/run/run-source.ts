@@ -99,7 +99,7 @@ export class RunSource implements RowSource {
   }
 }
 
-/** Returns an allocator for block reads that alternates between two reused buffers, to avoid garbage during a merge. */
+/** Returns a function that provides buffers for reading blocks. It reuses two buffers in turn, to save allocations. */
 function alternatingMemory(): MemoryFor {
   const buffers = [emptyBytes, emptyBytes];
   let turn = 0;

@@ -58,7 +58,7 @@ export function encodeFooter(footer: TableFooter): Bytes {
   return writer.take();
 }
 
-/** Decodes a footer. Its keys are views of `payload`. Throws DecodeError if `payload` is not a valid footer. */
+/** Decodes a footer. `smallest` and `largest` share memory with `payload`. Throws DecodeError for an invalid footer. */
 export function decodeFooter(payload: Bytes): TableFooter {
   const reader = new ByteReader(payload);
   if (!equalBytes(reader.raw(magic.length), magic))

@@ -3,7 +3,7 @@
  *
  * - "none": not at all. Reads are fastest.
  * - "prefixes": a key leaves out the first bytes that it shares with the key before it.
- * - "zstd": the same, and then zstd compresses the block.
+ * - "zstd": like "prefixes", and then zstd compresses the block.
  */
 export type Compression = "none" | "prefixes" | "zstd";
 

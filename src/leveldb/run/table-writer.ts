@@ -42,8 +42,8 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` gives the key prefix of the rows that the store discards with old history. The
-   * writer tracks the size of these rows, to estimate how much space a later merge can free.
+   * `number` is the file's number. `dropped` is the option `LevelDBOptions.dropped`. The writer counts the bytes of the
+   * rows that match this option, because a later merge may free them.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
@@ -76,8 +76,8 @@ export class TableWriter {
     const order = this.#compareLast(bytes, keyStart, keyEnd);
     assert(order < 0 || (order === 0 && sequence < this.#lastSequence), "rows go into a run in order");
     if (order !== 0) this.#noteKey(bytes, keyStart, keyEnd, recordEnd, sequence);
-    // This row was overwritten at `#lastSequence`. It becomes garbage when the history floor reaches that sequence
-    // number.
+    // This row is an older version of the previous row's key, overwritten at `#lastSequence`. It becomes garbage once the
+    // store discards the history before that sequence number.
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
     this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);

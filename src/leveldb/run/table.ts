@@ -105,13 +105,13 @@ export class Table {
     return mayContain(this.#filter, hash);
   }
 
-  /** Returns the newest version of the key at or below `sequence`. A CORRUPTION error also names the key. */
+  /** Returns the newest version of `key` at or below `sequence`. For damaged data, throws CORRUPTION and names the key. */
   get(key: Bytes, sequence: number, fillCache = true): StoredVersion | undefined {
     const row = this.find(key, sequence, fillCache);
     return row && { sequence: row.sequence, record: keptBytes(row, row.keyEnd) };
   }
 
-  /** Like `get`, but copies nothing. The row is valid only until the next read of any table; see `keptBytes`. */
+  /** Like `get`, but copies nothing. The next read of any table may overwrite the row. Use `keptBytes` to keep its bytes. */
   find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     try {
       const row = this.#find(key, sequence, fillCache);

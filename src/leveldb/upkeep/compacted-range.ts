@@ -63,7 +63,7 @@ export function cutRows(source: RunSource, range: CompactedRange, writer: RunWri
   }
 }
 
-/** Divides each run into its files outside and inside of the range. Requires that no file crosses an end of the range. */
+/** Splits each run in two: the files inside `range`, and those outside. No file may straddle a boundary of `range`. */
 export function divideRuns(
   runs: readonly RunState[],
   range: CompactedRange,

@@ -41,9 +41,9 @@ const largestPart = 1 / 4;
  * 2. Eight or more adjacent runs, none larger than a quarter of their total size: merge these.
  * 3. More than `runsMax` runs: merge the group with the fewest bytes that brings the count down to `runsMax`.
  *
- * Rules 1 and 3 wait for running merges, which may already solve the problem. Rule 2 rewrites a row about log8(S) times,
- * at worst log4(S), where S is the store's size in memtables. Rule 2 sets no minimum run size, so a tiny run cannot
- * prevent its neighbours from being merged.
+ * Rules 1 and 3 apply only while no merge is running, because a running merge may solve the problem.
+ *
+ * In a store as large as S memtables, rule 2 rewrites each row about log8(S) times, and at worst log4(S) times.
  */
 export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRange | undefined {
   const isQuiet = runs.every((run) => !run.isMerging);

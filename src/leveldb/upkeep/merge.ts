@@ -24,14 +24,14 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
-   * Whether the merge includes the oldest run, so that no older versions exist elsewhere. If so, it drops tombstones that
-   * hide no retained version, and marks each record's version count as final (`isComplete`).
+   * True if the merge includes the store's oldest run. No older versions exist elsewhere, so the merge can drop tombstones
+   * that hide no retained version, and can mark each record as `isComplete`.
    */
   readonly isBottom: boolean;
   /**
-   * The oldest sequence number at which the store can still be read. The merge drops versions that were overwritten at
-   * or before it; with Infinity, only the newest version of each key is kept. If the key range `versioned` is set, keys
-   * outside that range always keep only their newest version.
+   * The oldest sequence number at which the store can still be read. The merge drops versions that were overwritten at or
+   * before this number, so Infinity drops all old versions. If the range `versioned` is set, the merge also drops all old
+   * versions of the keys outside that range.
    */
   readonly historyFloor: number;
 }
@@ -82,13 +82,15 @@ interface OpenKey {
   /** The merge keeps the versions that reads at or above this sequence number can see. Infinity keeps only the newest. */
   readonly floor: number;
   /**
-   * `below[n]` holds the key's creation sequence number and version count, taken from all merge inputs older than input n.
-   * The merge needs them because a record in input n may count only the versions in that input.
+   * `below[n]` combines the key's `created` and `count` (see record.ts) from all sources older than source n. The merge adds
+   * it to the records of source n, which may not count those older versions.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */
   previous: number;
-  /** Sequence numbers of tombstones that are held back. They are written only if an older value of the key is kept. */
+  /**
+   * The sequence numbers of the key's pending tombstones. The merge writes them only if it keeps an older value of the key.
+   */
   readonly waiting: number[];
 }
 
@@ -128,8 +130,8 @@ export class Merge {
   }
 
   /**
-   * Merges the versions of the next key, or more versions of the same key if `isBetweenKeys` is false. Returns the
-   * number of versions consumed. Throws DecodeError if a record is damaged. Requires that the merge is not done.
+   * Merges versions of one key into `sink`, and returns how many it consumed. A key with many versions takes several calls:
+   * see `isBetweenKeys`. Throws DecodeError if a record is damaged. The merge must not be done yet.
    */
   step(sink: RowSink): number {
     if (this.#open !== undefined) return this.#continueKey(sink, this.#open);
@@ -187,8 +189,8 @@ export class Merge {
   }
 
   /**
-   * Prepares to merge a key that has several versions. The arguments describe its newest version, just taken from source
-   * `layer`. All other sources that have the key must still be at their newest version of it.
+   * Prepares to merge a key that has several versions. The arguments describe the newest version, which came from source
+   * number `layer`. No other source may have advanced past a version of this key.
    */
   #openKey(
     layer: number,

@@ -91,7 +91,8 @@ export class RunBuild {
   }
 
   /**
-   * Calls `run`, and turns a DecodeError into CORRUPTION. The error names all inputs, because the damaged one is unknown.
+   * Calls `run`, and turns a DecodeError into CORRUPTION. Any input of the merge may be the damaged one, so the message
+   * names them all.
    */
   #withSourceNames<T>(run: () => T): T {
     try {

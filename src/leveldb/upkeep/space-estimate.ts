@@ -8,9 +8,8 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * When a store has too much garbage, writes are throttled so that merges can catch up. Small stores are exempt:
- * throttling requires at least this many sampled keys (one in 256 is sampled), or at least `agedBytesToThrottleMin`
- * bytes of obsolete versions.
+ * A large store with too much garbage throttles writes, so that merges can catch up. A store is large if it has at least
+ * this many sampled keys (one key in 256 is sampled), or `agedBytesToThrottleMin` bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
@@ -22,7 +21,7 @@ export interface SpaceEstimate {
   readonly isThrottling: boolean;
 }
 
-/** Estimates how much of a store is garbage. `samples` contains the samples of each file, by its number. */
+/** Estimates how much of a store is garbage. `samples` maps each file number to the keys sampled from that file. */
 export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, FileSample>): SpaceEstimate {
   const { runs, historyFloor } = manifest;
   const files = filesOf(manifest);
@@ -43,8 +42,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Estimates how many bytes newer runs have overwritten. This is the fallback for too few sampled keys. It assumes the worst
- * case: all runs have the same keys, so only the largest run and the versions above the history floor are live.
+ * Estimates the bytes of overwritten rows when there are too few sampled keys. Assumes the worst case, that all runs have
+ * the same keys. Everything outside the largest run then counts, except versions that are kept as history.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

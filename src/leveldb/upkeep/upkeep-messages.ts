@@ -70,17 +70,13 @@ export const noWork: UpkeepWork = {
 
 /** A report from the worker to its store. */
 export type UpkeepReport =
-  /**
-   * A new file is complete, and a later MANIFEST will name it. The store opens the file now. Otherwise it would
-   * have to open many files at once later.
-   */
+  /** A new file is complete, but not yet in MANIFEST. The store opens it now, to avoid opening many files at once later. */
   | { readonly kind: "built"; readonly file: TableFile }
   /**
-   * There is a new MANIFEST (the list of the store's files), and everything that it names is durable.
+   * The worker has written a new MANIFEST. All files that it lists are durable.
    *
-   * - `isFlush`: whether the oldest sealed memtable is now durable. The store then drops this memtable.
-   * - `install`: the number of an install, if one has just replaced the whole content of the store by the state of
-   *   another store. Then MANIFEST names no earlier file, and the store drops all sealed memtables.
+   * - `isFlush`: the oldest sealed memtable was flushed, so the store drops that memtable.
+   * - `install`: the `Install.number`, if a snapshot has replaced all files. The store then drops all sealed memtables.
    */
   | {
       readonly kind: "installed";

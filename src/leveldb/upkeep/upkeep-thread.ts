@@ -86,7 +86,7 @@ export class UpkeepThread {
     return this.#failure;
   }
 
-  /** A progress counter: the number of time slices that the worker thread has completed. */
+  /** A counter that rises each time the worker thread completes a short piece of work. */
   get slices(): number {
     return this.#thread?.slices ?? 0;
   }

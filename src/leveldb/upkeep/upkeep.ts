@@ -41,14 +41,11 @@ import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from 
 const keysPerStepMax = 1_000_000;
 /** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
-/**
- * Under low write load, all runs are merged when the files take more than this many times the size of the live data. This
- * ratio is lower than `spaceRatioBusy`, because a merge then delays only a few writes.
- */
+/** Replaces `spaceRatioBusy` while there are few writes. It is lower, because merging then delays only a few writes. */
 const spaceRatioResting = 1.1;
 /**
- * Throttles writes while the store has too much garbage. After a flush of n bytes, the next flush waits until merges have
- * processed n times this many bytes.
+ * Throttles writes while the store has too much garbage. For each byte flushed, merges must process this many bytes before
+ * the next flush.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -90,8 +87,8 @@ export class Upkeep implements WorkerService {
   /** Whether there is so much garbage that flushes must wait for merges. Always false in a small store. */
   #isShortOfSpace = false;
   /**
-   * Number of bytes that merges must still read before the next flush begins. Writers wait for flushes, so this also
-   * slows down the writers. Unthrottled writers could add garbage faster than merges remove it.
+   * Backpressure: merges must process this many more bytes before the next flush begins. Writers wait for flushes, so this
+   * keeps them from adding garbage faster than merges remove it.
    */
   #mergeFirstBytes = 0;
   /** The `compactRange` request in progress. It waits for running merges to finish, and keeps new ones from starting. */
@@ -323,8 +320,8 @@ export class Upkeep implements WorkerService {
   }
 
   /**
-   * Registers a merge of the runs in `range`, if any, in the in-memory manifest. The next flush or merge step writes
-   * that manifest to disk.
+   * Adds a merge of the runs in `range` to the in-memory manifest. The next flush or merge step writes the manifest to disk.
+   * Does nothing if `range` is undefined.
    */
   #beginMerge(range: MergeRange | undefined): void {
     const { runs, merges } = this.#known;
@@ -375,8 +372,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // The next flush waits until merges have processed `#mergeFirstBytes`, so subtract this step's bytes. Use the larger of
-    // the bytes read and written, because `readBytes` counts only fully consumed input files and may be 0.
+    // Count this step's work towards `#mergeFirstBytes`, which holds up the next flush. `readBytes` alone may be 0, because
+    // it counts only the input files that were read to their end.
     const writtenBytes = bytesOf(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;

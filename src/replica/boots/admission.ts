@@ -36,7 +36,7 @@ export interface AdmissionOptions {
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/** The interval, in ms, at which this node pings a peer's old process while the new process waits for it to exit. */
+/** When a peer has restarted, this node pings the old process at this interval, in ms, to see whether it has exited. */
 const askEarlierEveryMs = 250;
 /** When `Admission` remembers more nodes than this, it forgets those that are neither connected nor members. */
 const nodesMax = 256;
@@ -45,11 +45,10 @@ const nodesMax = 256;
  * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases,
  * in this order:
  *
- * - `earlier`: this node waits until the earlier process of the same node has ended.
- * - `folder`: the process must prove that its data folder lists all boots (starts of the node) that this node
- *   remembers.
- * - `sync`: this node saves the boot of the process on its own disk.
- * - `members`: the other members say which boots, term and log index they remember of the node.
+ * - `earlier`: this node waits until the peer's previous process has ended.
+ * - `folder`: the peer proves that its data folder lists each of its boots (starts) that this node remembers.
+ * - `sync`: this node saves the peer's new boot to disk.
+ * - `members`: the other members say which boots, term and log index they remember of the peer.
  */
 interface Applicant {
   readonly start: ProcessStart;
@@ -62,8 +61,8 @@ interface Applicant {
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * The peer's earlier boots (process starts) that it must still find in its data folder, by boot id. Members have seen
-   * these boots. If the folder lacks one of them, the folder is a copy or was rolled back.
+   * Earlier boots (process starts) of the peer that members remember, by boot id. The peer has yet to confirm that its data
+   * folder lists them. A folder that lacks one is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
   /** The members that have not yet replied to the `ask-member` request about this peer. */
@@ -77,15 +76,12 @@ interface NodeProcesses {
   /** The one process of this peer whose Raft messages are accepted. */
   admitted: ProcessStart | undefined;
   applicant: Applicant | undefined;
-  /**
-   * The newest process of this peer that is queued for checking. It replaces `applicant` once `applicant` has passed,
-   * failed or disconnected.
-   */
+  /** This peer's newest process that waits to be checked. Its turn comes when the check of `applicant` ends. */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Earlier boots of the peer that this node learned of only after admitting it. To rule out a rollback, the peer must
-   * still confirm that its data folder lists them.
+   * Earlier boots (process starts) of the peer that this node heard of when the peer was already admitted. The peer must
+   * still find these boots in its data folder, to prove that the folder was not rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
 }
@@ -248,8 +244,8 @@ export class Admission {
   }
 
   /**
-   * Makes a peer's new process wait while the peer's previous process still answers pings. The previous process may be
-   * about to exit. If not, the two processes run on copies of one data folder, and the operator must stop one of them.
+   * Makes a peer's new process wait while the old process still answers pings. If the old process never exits, the two are
+   * running on copies of one data folder, and the operator must stop one of them.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { clock, send, isConnected, silenceMs } = this.#options;
@@ -292,8 +288,8 @@ export class Admission {
   }
 
   /**
-   * Checks that a peer's data folder was not rolled back: asks the peer, with retries, whether the folder lists the earlier
-   * starts in `toProve`. When all are confirmed, the phase `sync` begins.
+   * Asks the peer whether its data folder lists the earlier process starts in `toProve`. A missing one reveals a copied or
+   * rolled-back folder. Called repeatedly. Once the peer has confirmed them all, begins the phase `sync`.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -324,10 +320,7 @@ export class Admission {
     this.#awaitMembers(nodeId, applicant);
   }
 
-  /**
-   * Asks `member` for the boots, term and log index that it has recorded for the node `about`. Returns false if the
-   * request cannot be sent.
-   */
+  /** Asks `member` what it remembers of the node `about`. Returns false if the request cannot be sent. */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
     return boot !== undefined && this.#options.send(member, boot.id, { kind: "ask-member", nodeId: about });
@@ -343,14 +336,14 @@ export class Admission {
   }
 
   /**
-   * Checks again that a peer's data folder was not rolled back. Called when the state machine may have recorded another boot
-   * (process start) of that peer.
+   * Called when the replicated state may have a new record of this peer's latest process start. Uses that record to recheck
+   * that the peer's data folder was not rolled back.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // Skip the check if the replicated boot is newer than the boot that this node has admitted. The peer has then restarted,
-    // and was not rolled back. Its new process is checked when it connects.
+    // If `boot` is newer than the one that this node knows, the peer has simply restarted. Skip the check: the new process
+    // is checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -368,8 +361,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // Ask the newly admitted peer what it has recorded about the other nodes, in case this node has missed a rollback. Skip
-    // a node whose admission has not reached the phase `members`: `#askMembers` will ask about it later.
+    // The newly admitted peer may know that another node's data folder was rolled back, so ask it about the other nodes.
+    // Skip nodes that have not reached the phase `members`: `#askMembers` asks about them later.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -378,8 +371,8 @@ export class Admission {
 
   #memberAnswered(from: NodeId, bootId: string, about: NodeId, remembered: Remembered): void {
     const node = this.#nodes.get(about);
-    // Ignore the answer unless its sender is admitted. An unchecked sender may run on a copied folder, and report starts
-    // that never happened in this cluster.
+    // Trust only answers from an admitted process. Any other process may run on a copied data folder, and so may remember
+    // boots that never happened in this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
     if (applicant?.phase === "members") {
@@ -391,9 +384,9 @@ export class Admission {
   }
 
   /**
-   * Compares a peer's handshake (`start`) with a member's records of that peer (`remembered`). If they reveal a copied or
-   * rolled-back data folder, refuses the process and returns false. Otherwise adds the recorded boots to `toProve`, for
-   * the peer to confirm.
+   * Checks a peer's handshake (`start`) against what a member knows about the peer (`remembered`). If this reveals a copied
+   * or rolled-back data folder, refuses the peer's process and returns false. Otherwise adds to `toProve` the earlier
+   * process starts that the peer must still find in its folder.
    */
   #passes(
     nodeId: NodeId,

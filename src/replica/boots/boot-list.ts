@@ -6,8 +6,8 @@
  *     boots = "KVBT", version u8 (1), zeros to 16 bytes, boot*
  *     boot  = boot id 8 bytes, crc u32 over the id, seeded with the boot's number; the first boot has number 1
  *
- * The number of a boot is its place in the file, so one read of 12 bytes finds it in a list of any length. One start
- * each second adds 1 MiB a day. Example: the second boot is in bytes 28 to 39.
+ * The number of a boot is its place in the file, so one read of 12 bytes finds it in a list of any length. Even with a
+ * restart every second, the file grows by only 1 MiB a day. Example: the second boot is in bytes 28 to 39.
  */
 import type { Disk, DiskFile } from "../../env/disk.ts";
 import { replaceFile } from "../../env/replace-file.ts";

@@ -8,9 +8,9 @@
  *                zeros to 8 KiB
  *     node     = node id, number varint, boot id, term varint, index varint
  *
- * A boot is one start of a node's process, with a number and a random id. `node` holds the last boot of another node
- * that this node has admitted. Number 0 means that there is none. `write` counts the writes. When both slots are whole,
- * the one with the higher `write` is valid.
+ * A boot is one start of a node's process, with a number and a random id. Each `node` describes one peer, with the
+ * peer's last boot that this node has accepted (`number` is 0 if there is none). `write` counts the writes to this file. If
+ * both slots are intact, the one with the higher `write` is used.
  *
  * `logBatch` is about this node's own log. Each write to the log is a batch with a number. `logBatch` is the number of
  * the last batch that was durable when the slot was written. While the node works, this number is at most a tenth of a
@@ -37,9 +37,7 @@ interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /**
-   * `writtenTerm` is the latest `term` that this node has begun to write to disk. `durableTerm` is the latest synced one.
-   */
+  /** The latest values of `term` that this node has begun to write (`writtenTerm`) and has synced (`durableTerm`). */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -55,7 +53,7 @@ const fileName = "admitted";
 const magic = 0x4441_564b;
 const version = 2;
 const versionOldest = 1;
-/** The size of one slot of the file `admitted`. The file has two slots for its data, which are overwritten in turn. */
+/** The file named `admitted` consists of two slots of this many bytes. Writes alternate between the slots. */
 const slotBytes = 8192;
 /**
  * The maximum number of peers in the file `admitted`: twice the size of the largest cluster. This many records always fit
@@ -66,7 +64,7 @@ const nodesMax = 128;
 export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
-  /** Change counters. `#noted` counts the changes of any peer's `boot` or `term`, and `#durable` those that are on disk. */
+  /** `#noted` counts the changes to the peers' `boot` and `term`. `#durable` is how many of these changes are on disk. */
   #noted = 0;
   #durable = 0;
   #isIndexNew = false;
@@ -75,14 +73,14 @@ export class BootMemory {
   #logBatch: number;
   /** Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. */
   #lastBatch: () => number = () => 0;
-  /** Pending callbacks of `whenDurable`. Each callback runs when the first `noted` changes are on disk (see `#durable`). */
+  /** Pending callbacks of `whenDurable`. Each runs when `#durable`, the number of changes on disk, reaches `noted`. */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
 
   /**
-   * Durably creates an empty file `admitted`, unless it exists. Never call this for a node that is already in a cluster:
-   * an empty file would hide that its folder has lost data.
+   * Durably creates the file `admitted` with no records, unless the file exists. Never call this for a node that is already
+   * in a cluster: for such a node, a missing file is a sign of data loss, and must be noticed.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;

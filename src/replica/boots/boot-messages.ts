@@ -11,7 +11,7 @@
  *     waiting      = kind u8 (5)                              an earlier process of your node still answers
  *     refused      = kind u8 (6), text                        this member does not admit you; the text says why, for people
  *     boot         = number varint, boot id
- *     admitted, replicated = boot                             with number 0 and an id of zeros: none
+ *     admitted, replicated = boot                             see `Remembered` in boot-rules.ts; all zeros if unknown
  *
  * Example, a question about boot 3: 01 01 03 0123456789ABCDEF.
  */

@@ -3,8 +3,8 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 /** What a member remembers of a peer. The member uses it to detect that the peer runs on a rolled-back data folder. */
 export interface Remembered {
   /**
-   * The peer's latest boot (process start) that passed this member's checks. One boot is enough: a data folder that lists
-   * it also lists all earlier boots.
+   * The peer's latest boot (process start) that passed this member's checks. Earlier boots need not be remembered: a data
+   * folder that lists this boot lists them too.
    */
   readonly admitted: Boot | undefined;
   /** The peer's latest boot as recorded in the replicated state. */
@@ -16,18 +16,18 @@ export interface Remembered {
 }
 
 export type BootProblem =
-  /** A member remembers the peer's start `boot`, but the peer's data folder does not list it. */
+  /** A member remembers `boot`, a start of the peer's process, but the peer's data folder has no record of that start. */
   | { readonly kind: "boot"; readonly boot: Boot }
   /** The peer started with a lower term or log index (`found`) than it is known to have reached before (`remembered`). */
   | { readonly kind: "term"; readonly remembered: number; readonly found: number }
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Compares a peer's handshake (`start`) with a member's records of that peer. Returns the mismatch that reveals a copied or
- * rolled-back data folder, or undefined.
+ * Checks a peer's handshake (`start`) against what a member knows about the peer. Returns a problem if the peer's data
+ * folder turns out to be a copy or rolled back, otherwise undefined.
  *
- * Term and log index are not compared if the member has already admitted this same process. The handshake reports them as of
- * the process's start, so the member may rightly have seen higher values since.
+ * `start` holds the term and log index from when the peer's process started. If the member has already accepted this
+ * process, it may have seen both grow since then. In that case they are not compared.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;
@@ -48,7 +48,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** Whether the boot `other` can be in a data folder whose latest boot is `own`. True if `other` is `own` or is older. */
+/** Whether `other` is the same process start as `own`, or an earlier one. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

@@ -55,7 +55,7 @@ const indexEveryTicks = 2;
  */
 export class MemberBoots {
   /**
-   * The number and id of this process start, and the term and last log index that it found on disk. Sent in each
+   * Describes this process at startup: its boot number and id, and the term and last log index on its disk. Sent in each
    * handshake, so that peers can detect a rolled-back data folder.
    */
   readonly start: ProcessStart;
@@ -73,7 +73,7 @@ export class MemberBoots {
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /** The last term in which this node, as the leader, completed `#propose`, which records the members' process starts. */
+  /** The term in which `#propose` last completed. A leader must run it again in each new term. */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -141,9 +141,11 @@ export class MemberBoots {
   }
 
   /**
-   * Called when a peer reports that this node's data folder is a copy or was rolled back. If a majority of the voters says
-   * so, this node marks its folder as unusable and stops. With `isFinal` one report is enough, because it comes from a
-   * leader that has committed in its term.
+   * Called when a peer reports that this node's data folder is a copy or was rolled back. This node marks the folder as
+   * unusable and stops in two cases:
+   *
+   * - A majority of the voters has reported it.
+   * - One voter reports it with `isFinal`, which means that the voter leads and has committed an entry in its term.
    */
   refusedBy(nodeId: NodeId, isFinal: boolean, text: string): void {
     const { raft, nameOf, log } = this.#options;
@@ -164,9 +166,11 @@ export class MemberBoots {
   // ---- messages ----
 
   /**
-   * Returns true if a received message may go to Raft now. A message from a process that is not admitted is dropped. A
-   * granted vote or an acknowledgement of entries is delayed until the sender's term is saved to disk, and then passed to
-   * `later`. The saved term lets this node detect a later rollback of the sender's data folder.
+   * Returns true if a received message may go to Raft now. Returns false in two cases:
+   *
+   * - The sending process is not admitted. The message is dropped.
+   * - The message grants a vote or acknowledges entries, and this node must first save the sender's term to disk. Then
+   *   `later` gets the message. The saved term lets this node detect a rollback of the sender's data folder.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -187,9 +191,10 @@ export class MemberBoots {
   }
 
   /**
-   * Returns true if `message` may be sent now. Before this node grants a vote or acknowledges entries, it saves the
-   * receiver's term to disk, so that it can detect a rollback of the receiver's data folder. If that term is not durable
-   * yet, returns false, and calls `later` with the message once it is.
+   * Returns true if `message` may be sent now. A granted vote or an acknowledgement of entries must wait until this node has
+   * saved the receiver's term to disk. In that case, returns false, and passes the message to `later` after the save.
+   *
+   * The saved term lets this node detect a rollback of the receiver's data folder.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -217,13 +222,13 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues to check the peers' new processes, and saves this node's records of the peers
-   * to disk. A leader also proposes a command that records each member's latest boot.
+   * Called several times a second. Continues the rollback checks of newly started peers, and saves what this node knows
+   * about its peers. When needed, a leader also proposes a command that records each member's latest boot.
    */
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
-    // A leader writes the members' latest boots to the replicated state in each new term, and after admitting a process.
+    // The leader records each member's latest start (boot) once per term, and again after it admits a peer's new process.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -264,8 +269,8 @@ export class MemberBoots {
   }
 
   /**
-   * Proposes a command that records the latest accepted start of each member. Members that join later use this record to
-   * detect a rolled-back data folder.
+   * Proposes a command that records each member's latest admitted boot (process start). With this record, even a node that
+   * joins later can detect that a member's data folder was rolled back.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;
@@ -303,8 +308,8 @@ export class MemberBoots {
   }
 
   /**
-   * Tells a refused peer process why this node refuses it, and then disconnects it. The peer may be unable to connect and
-   * ask for the reason, because its data folder may hold an outdated address of this node.
+   * Sends the reason for a refusal to the peer's process, and then disconnects that process. This node does not wait to be
+   * asked for the reason, because the peer may know only an outdated address of this node.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;
@@ -350,7 +355,7 @@ export class MemberBoots {
   }
 }
 
-/** Whether the message shows that its sender is a candidate or the leader in this term. */
+/** Whether the message shows that its sender is a candidate or the leader in `message.term`. */
 function isOwnTerm(message: Message): boolean {
   return (message.kind === "request-vote" && !message.preVote) || message.kind === "append-entries";
 }

@@ -25,8 +25,8 @@ export interface AcceptedPeers {
 }
 
 /**
- * Reaches one specific process of a peer, identified by its boot id, over an incoming or an outgoing connection. Also
- * works for a process whose Raft messages are not accepted (see admission.ts).
+ * Sends messages to one process of a peer, identified by its boot id, over an incoming or outgoing connection. This works
+ * even before the process is admitted to Raft (admission.ts).
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;

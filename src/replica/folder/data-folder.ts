@@ -76,8 +76,8 @@ export class DataFolder {
   }
 
   /**
-   * Opens and verifies the Raft log. Later calls return the same log. `applied` is the last entry whose changes the store
-   * has synced to disk. Entries up to `applied` may be dropped before the first write, to make room on a full disk.
+   * Opens and verifies the Raft log. Later calls return the same log. To make room on a full disk, opening may drop the
+   * entries up to `applied`, so the store must have synced their changes.
    */
   openLog(owner: LogOwner, applied: Applied = { index: 0, term: 0 }): Persister {
     const { segmentBytes, logTailEntries, logTailBytes } = this.#config.limits;
@@ -99,14 +99,12 @@ export class DataFolder {
   }
 
   /**
-   * Writes the entries that form a cluster, and calls `done` when they are durable. They are the same on all founding
-   * nodes. A repetition after a crash changes nothing.
+   * Writes a new cluster's first log entries, and calls `done` when they are durable. Safe to repeat after a crash.
    *
-   * The first entry holds the members. The second sets the highest feature level that all founding servers support, so
-   * that clients never see the new cluster at a lower one.
+   * All founding nodes write the same entries: the list of members, and the highest feature level that they all support.
    *
-   * Normally these entries start at index 1. In a cluster restored from a backup, the backup counts as entry 1 and they
-   * start at index 2. Because entry 1 is in no log, a server that joins must first fetch a snapshot.
+   * The entries start at index 1, or at index 2 in a restored cluster. There the backup acts as a snapshot at index 1, so a
+   * server that joins must first fetch a snapshot.
    */
   bootstrap(identity: Identity, done: (error?: Error) => void): void {
     const start = identity.origin === undefined ? undefined : restoredEntry;
@@ -178,8 +176,10 @@ export class DataFolder {
 }
 
 /**
- * Why no server may use a folder any more. `state`: the state differs from that of a majority. `boots`: the folder is a
- * copy or was rolled back, so it may lack votes and log entries on which other members rely.
+ * Why no server may use a data folder any more:
+ *
+ * - `state`: the replicated state in the folder differs from that of a majority of the cluster.
+ * - `boots`: the folder is a copy or was rolled back, so it may lack votes and log entries on which other members rely.
  */
 export type Condemned = "state" | "boots";
 
@@ -228,9 +228,8 @@ export function openDataFolder(
 }
 
 /**
- * Completes a snapshot installation that a crash has interrupted. If the store holds the snapshot but the log still has
- * the old entries, resets the log to begin after the snapshot. If the store has applied later entries, the log was
- * already reset.
+ * Installing a snapshot has two steps: replace the store's content, then reset the log to begin after the snapshot. If a
+ * crash came between the two steps, this function does the second one.
  */
 export function followStore(log: Persister, { logStart, applied }: LevelDB): void {
   const isLatest = logStart.index === applied.index && logStart.index >= log.firstIndex - 1;
@@ -310,8 +309,8 @@ function startPrepared(env: Env, config: ServerConfig, { place, origin }: Folder
 }
 
 /**
- * Throws unless a folder restored from a backup is complete, and was restored for the configured list of servers. Called
- * at each start until the cluster is formed.
+ * Checks a data folder that was restored from a backup. Throws if the restore is incomplete, or was made for a different
+ * list of servers. Called at each start until the cluster is formed.
  */
 function checkPrepared(
   disk: Disk,
@@ -351,11 +350,11 @@ function checkHasLog(disk: Disk, dataDir: string): void {
 }
 
 /**
- * Checks the data folder of a server started with `--join`. Throws if the folder is meant for a new cluster: it has begun to
- * form one, or was restored from a backup.
+ * Checks the data folder of a server started with `--join`:
  *
- * If the folder already belongs to a cluster, `--join` is ignored, so that all servers can share one command line. A
- * founding member reports that it ignores the flag, because the operator may have meant it to join another cluster.
+ * - If the folder already belongs to a cluster, ignores `--join`, so that all servers can share one command line.
+ *   A founding member logs this, in case the operator meant another cluster.
+ * - Otherwise throws if the server has begun to form a new cluster, or if the folder was restored from a backup.
  */
 function checkMayJoin(
   dataDir: string,

@@ -34,7 +34,7 @@ import { type Members, noMembers, readMembers, writeMembers } from "../members/m
  * - `alone`: the node is in no cluster yet.
  * - `forming`: the node has begun to form a cluster.
  * - `formed`: the node helped to form its cluster.
- * - `joined`: the node came later. Its file holds no members, because the log has them.
+ * - `joined`: the node joined an existing cluster. Its identity file lists no members, because the log has them.
  */
 export type FormationState = "alone" | "forming" | "formed" | "joined";
 

@@ -27,17 +27,15 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/**
- * How many times per `History.leastMs` (one minute) the leader looks for revisions to compact. Each time it reads the store.
- */
+/** The leader searches the store for revisions to compact this many times per minute (`History.leastMs`). */
 const looksPerLeast = 12;
-/** Readers can delay the compaction of old revisions by at most this multiple of `History.leastMs` (one minute). */
+/** Readers can delay the compaction of a revision by at most this factor times `History.leastMs`: ten minutes in all. */
 const heldLeasts = 10;
 /** Once the history exceeds its size limit (`History.bytes`) by this factor, even revisions in use are compacted. */
 const heldBytesFactor = 2;
 /**
- * A new leader treats all revisions as in use for this fraction of `History.leastMs` (one minute). It cannot know which
- * revisions clients are reading until they have reconnected.
+ * For its first 30 s (this fraction of `History.leastMs`), a new leader treats all revisions as in use. Until the clients
+ * have reconnected, the leader cannot know which revisions they are reading.
  */
 const newLeaderLeasts = 0.5;
 
@@ -79,7 +77,7 @@ export class HistoryCompaction {
     if (oldest !== Number.POSITIVE_INFINITY) message.revisionInUse = oldest;
   }
 
-  /** Records the oldest revision that a follower's clients are reading, from its heartbeat reply. */
+  /** Records what a follower reports in a heartbeat reply: the oldest revision that clients are reading on that node. */
   heard(message: Message): void {
     const { raft, clock } = this.#options;
     const { term } = raft;
@@ -122,8 +120,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Flushes the memtable after a history compaction, at most once a minute. The store frees old values only when the
-   * compacted revision is recorded on disk, and an idle store would not flush for a long time.
+   * Flushes the memtable after a history compaction, at most once a minute. The store can free old values only after a flush
+   * has saved the new `compactRevision`, and an idle store would not flush for a long time.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;

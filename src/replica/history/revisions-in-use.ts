@@ -10,7 +10,7 @@ const parts = 8;
 export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #partMs: number;
-  /** A ring buffer with the lowest revision that was read in each time bucket. Infinity if none was read. */
+  /** A ring buffer with one slot per `#partMs` of time: the lowest revision that clients read then, or Infinity. */
   readonly #lowest = new Float64Array(parts).fill(Number.POSITIVE_INFINITY);
   #part = 0;
 

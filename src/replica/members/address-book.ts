@@ -5,7 +5,7 @@ import { peerAddressIn } from "./profile.ts";
 
 /** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
-  /** The member's outdated address in the list of members. Once the list has another address, this `Note` is ignored. */
+  /** The member's old address. This `Note` applies only while the list of members still has that address. */
   readonly listed: string;
   readonly address: string;
   /**
@@ -16,14 +16,14 @@ interface Note {
 }
 
 /**
- * After a failed dial to a member's newly discovered address, that address is not used for this many milliseconds.
- * Otherwise this node would keep flipping between it and the address in the list of members.
+ * If a member is not found at its new address, this node ignores that address for this many ms. Otherwise this node would
+ * keep switching between the old address and the new one.
  */
 const retryAfterMs = 5_000;
 
 /**
  * Holds the new addresses of members that have moved, until the list of members is updated. This node learns an address
- * when the member announces it in a handshake, or answers a dial to it. A wrong address is harmless, because each new
+ * from the member's handshake, or by reaching the member there. A wrong address is harmless, because each new
  * connection first verifies the node id.
  */
 export class AddressBook {

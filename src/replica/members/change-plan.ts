@@ -13,8 +13,8 @@ export type ChangePlan =
   | { readonly kind: "refused"; readonly text: string };
 
 /**
- * A node's role as `planChange` sees it. In a joint configuration, an `incoming` member already counts as a voter, and an
- * `outgoing` member as removed.
+ * A node's role as `planChange` sees it. During a joint configuration, a member that is becoming a voter already counts as
+ * `voter`, and a voter that is leaving as `removed`.
  */
 type Standing = "voter" | "learner" | "removed" | "unknown";
 

@@ -123,11 +123,9 @@ export class MemberAddresses {
   }
 
   /**
-   * Returns the addresses that `MemberSearch` should probe, or none if all members are connected. They come from the
-   * settings and the list of members, except this node's current address and the addresses that it already dials.
-   *
-   * Example: this node and another member have swapped their addresses. Then the other member is at the former address
-   * of this node, which the list of members still has.
+   * Returns the addresses at which to search for members that may have moved; none if all members are connected.
+   * These are all addresses in the settings and the member list, except the ones that this node has or already dials.
+   * This node's former address can be among them, because another member may have moved there.
    */
   #places(): readonly Address[] {
     const { members, listed, nodeId, isMet } = this.#options;

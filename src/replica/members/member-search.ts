@@ -18,11 +18,11 @@ export interface MemberSearchOptions {
 const everyMs = 500;
 
 /**
- * Searches for the new addresses of unreachable members. Example: all members have moved at once. Then the list of members
- * has only old addresses, and only the configuration files of the servers name the new ones.
+ * Searches for the new addresses of unreachable members. For example, if all members have moved at once, only the
+ * configuration files have the new addresses.
  *
- * The search dials each possible address and sends a hello, the first message on a connection. The hello has the
- * purpose `form`, because every server answers such a hello with its node id. Then the search closes the connection.
+ * The search dials each candidate address, learns the node id from the handshake, and disconnects. It uses the handshake
+ * for forming a cluster (purpose `form`), because every server answers that one with its node id.
  */
 export class MemberSearch {
   readonly #options: MemberSearchOptions;

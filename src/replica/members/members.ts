@@ -4,7 +4,7 @@
  *
  *     members = version u8 (4), count varint, record*, removedCount varint, record*
  *
- * member-record.ts describes a record. The order is that in which the members joined. Example, one voter:
+ * member-record.ts describes a record. Members are listed in the order of joining. Example, one voter:
  *
  *     04  01  1D 01 08 00 11 22 33 44 55 66 77 02 0E "127.0.0.1:5001" 04 01 00  00
  *
@@ -31,8 +31,8 @@ export interface Members extends Configuration {
 }
 
 /**
- * `Members.removed` lists at most this many nodes: those that were removed last. If any other removed node connects, it is
- * treated as unknown, and is not told of its removal.
+ * `Members.removed` keeps only this many of the most recently removed nodes. If a node that was removed earlier connects,
+ * it is treated as unknown, and is not told of its removal.
  */
 const removedMax = 64;
 const version = 4;

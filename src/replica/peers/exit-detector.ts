@@ -3,10 +3,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { DialFailureKind } from "../../rpc/dial.ts";
 import { type HelloReply, noId } from "../../rpc/hello.ts";
 
-/**
- * The result of a dial. `kind` is `answer` when a node has answered, whether it accepted or refused the connection.
- * `reply` is its answer.
- */
+/** The result of a dial. If a node accepted or refused the handshake, `kind` is "answer" and `reply` is set. */
 export interface DialResult {
   readonly kind: DialFailureKind;
   readonly reply?: HelloReply;
@@ -74,7 +71,7 @@ export class ExitDetector {
 }
 
 /**
- * How long after a lost connection `hasExited` may report the peer's exit, in ms. A reachable machine responds much
- * sooner. A later report would be useless, because the election timeout has passed by then.
+ * The detection gives up this many ms after the connection was lost. By then a reachable machine would have responded, and
+ * the election timeout has passed anyway.
  */
 const detectMsMax = 1000;

@@ -26,8 +26,8 @@ export interface PeerOptions {
   /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
-   * This node's current boot (its number and id), and the term and last log index that the node found on disk at startup.
-   * Sent in each handshake, so that peers can detect a rolled-back data folder.
+   * Describes this start of the node: the boot number and id, and the term and last log index found on disk. Peers get it
+   * in each handshake, and use it to detect a rolled-back data folder.
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
@@ -50,15 +50,15 @@ export interface PeerOptions {
    */
   readonly isAdmitted?: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when the peer refuses this node because this node's data folder is a copy or was rolled back. `isFinal`: the
-   * peer is a leader that has committed an entry in its term, so its refusal alone can stop this node.
+   * Called when a peer refuses this node because this node's data folder is a copy or was rolled back. `isFinal` is true if
+   * the peer is a leader that has committed an entry in its term. One such refusal can be enough to stop this node.
    */
   readonly refusedBy?: (nodeId: NodeId, isFinal: boolean, text: string) => void;
   /**
-   * Called when it is certain that the process of a peer has ended: a connection to it was lost, and now nothing
-   * listens at its address, or another node answers there. Called at most once for each lost connection, and soon after
-   * the loss. A reset connection or a silent machine is not enough proof, because a network that is cut looks the same.
-   * Never called while a method of `Peers` runs.
+   * Called soon after a connection is lost, if the peer's process has certainly exited: nothing listens at the address, or
+   * another node answers there. A reset or silence is no proof, because a network failure looks the same.
+   *
+   * Called at most once per lost connection, and never from inside a method of `Peers`.
    */
   readonly gone?: (nodeId: NodeId, address: string) => void;
   /**
@@ -237,11 +237,11 @@ export class Peer {
   }
 
   #lost(purpose: PeerPurpose, text: string, wasSilent: boolean): void {
-    // Ignore the loss of a connection that was not in use, for example because the wrong node answered.
+    // Ignore the loss of a connection on which the peer's identity was not verified: such a connection was never in use.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // Start detecting whether the peer's process has exited; watching the control connection is enough. Skip the detection
-    // if the connection timed out (`wasSilent`), so that a network partition is not mistaken for an exit.
+    // A lost control connection may mean that the peer's process has exited, so start the exit detector. Do not start it
+    // after a timeout (`wasSilent`): the cause may be a network partition.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }
@@ -250,8 +250,8 @@ export class Peer {
     const isGone = purpose === "control" && this.#exitDetector.hasExited(failure);
     const { reply } = failure;
     this.#tell(failure.text);
-    // Report that the peer is not at this address, unless the peer itself has answered: even a refusal proves that it is
-    // there.
+    // Report that the peer is not at this address, except after a hang-up or a reply from the peer itself. Even a refusal
+    // from the peer proves that the address is right.
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);

@@ -90,10 +90,7 @@ export class Peers {
     this.#peers.get(nodeId)?.hangUp(matches, text);
   }
 
-  /**
-   * Called when a peer has dialled this node, which proves that the peer is running. If an earlier dial to the peer fails
-   * after this call, this node does not conclude that the peer has exited.
-   */
+  /** Called when a peer has dialled this node, and so is running. Cancels any pending check of whether it has exited. */
   cameBack(nodeId: NodeId): void {
     this.#peers.get(nodeId)?.cameBack();
   }

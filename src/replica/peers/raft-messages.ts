@@ -15,10 +15,10 @@
  *
  * - `hint`: the last entry of the follower that may also be in the leader's log.
  * - `context`: the number of the leader's read round. The reply repeats it, which confirms the reads of that round.
- * - `leaseMs`: lease time, the clock of the cluster. `wallMs`: the wall clock of the sender. 0 means that there is none.
- * - `revisionInUse`: the oldest revision that clients of the follower are reading. Only from level 2 on.
+ * - `leaseMs`: the cluster's lease clock. `wallMs`: the sender's wall clock. In both, 0 means "no time".
+ * - `revisionInUse`: the oldest revision that clients of the follower are reading. Sent from feature level 2 on.
  * - `held`: the last committed index that the leader has on its own disk.
- * - `start`: the leader's log begins after this entry, so the follower must fetch the state.
+ * - `start`: the leader's log begins after this entry, so the follower must fetch a snapshot.
  *
  * Example: a heartbeat of term 3 with commit 200, context 1, lease time 300 and held 198 is 03 C8 01 01 AC 02 C6 01.
  */

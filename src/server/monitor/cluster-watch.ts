@@ -13,8 +13,8 @@ export class ClusterWatch {
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * When each current outage began, in monotonic ms; Infinity once it has been logged. The key is the unreachable peer, or
-   * `#replica` for "no leader".
+   * Maps each unreachable peer to the time when it went missing, in monotonic ms. The key `#replica` stands for a missing
+   * leader. After the warning is logged, the time is set to Infinity, so that the warning is not repeated.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

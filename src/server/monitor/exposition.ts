@@ -5,7 +5,7 @@
  *     family  = "# HELP " name " " help "\n", "# TYPE " name " " type "\n", sample*
  *     sample  = name [suffix] ["{" label "=\"" value "\"" ("," ...)* "}"] " " number "\n"
  *
- * The samples of a counter end in `_total`. In OpenMetrics the name of the family does not. Example of a sample:
+ * A counter's name ends in `_total`. OpenMetrics omits that suffix in the HELP and TYPE lines. Example of a sample:
  * `kvraft_stalls_total{part="log"} 2`.
  */
 import { bucketBoundsMs, type Histogram } from "../../lib/histogram.ts";

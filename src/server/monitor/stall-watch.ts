@@ -54,8 +54,8 @@ export class StallWatch {
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
     } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
-    // Do not blame the disk for an event loop stall. For the pending log write, count only the time since the event loop
-    // resumed, unless the log was already stalled.
+    // An event loop stall also delays the pending log write, through no fault of the disk. So time the write from the end
+    // of that stall, unless the log was stalled before.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);

@@ -44,7 +44,7 @@ export class ClusterKeyFiles implements ClusterKeys {
   }
 
   #read(path: string): Bytes {
-    // Omit `path` from error messages if it looks like a secret: the operator may have configured the key instead of a path.
+    // The operator may have configured the key itself instead of its path. Never print a `path` that looks like a key.
     const shown = /^[\da-f]{32,}$|^[\w+/]{40,}=+$/i.test(path) ? "" : ` ${JSON.stringify(path)}`;
     const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
     const advice = 'make one with "kvraft cert key", and copy it to all members';

@@ -31,8 +31,8 @@ export interface Guarded {
 }
 
 /**
- * Holds a server's certificates and cluster keys, and reloads them when their files change. Then closes the connections
- * whose credentials are no longer accepted.
+ * Holds a server's certificates and cluster keys, and reloads them when their files change. After a reload, closes the
+ * connections whose credentials are no longer accepted.
  */
 export class ServerSecurity {
   /** The TLS certificates and key for all client ports. Undefined without the setting `tls`. */

@@ -1,4 +1,4 @@
-/** A token is valid for this many ms. A stolen token is useless afterwards, and a client logs in about once an hour. */
+/** A token is valid for this many ms. A longer life would save logins, but would keep a stolen token useful for longer. */
 export const tokenLifeMs = 3_600_000;
 /**
  * The leader replaces the key that signs login tokens after this many ms. Tokens signed with the previous key stay valid.

@@ -44,7 +44,8 @@ export class AuditLog {
   }
 
   /**
-   * Counts a record that an anonymous client can trigger. Returns false if it exceeds the rate limit and must be dropped.
+   * Rate-limits the audit records that anonymous clients can cause. Call it before writing such a record, and drop the
+   * record if the result is false.
    */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;

@@ -52,8 +52,8 @@ export class Gate {
 
   /** Returns the fields that identify the sender of a command. Call it right after `refusalOf` has permitted the command. */
   authorOf(login: Login | undefined): Author {
-    // Without a login, return the anonymous author. If authentication is enabled, its `permissionRevision` of 0 is outdated,
-    // so the state machine checks the permissions again when it applies the command.
+    // `nobody` has the `permissionRevision` 0. If authentication is enabled when the command is applied, that revision is
+    // outdated, so the state machine checks the permissions again.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,

@@ -51,9 +51,12 @@ export class Logins {
   }
 
   /**
-   * Checks a credential, and calls `done` once, now or later. A node that cannot reach a leader uses its own, possibly stale
-   * copy of the users, so that status requests and stale reads still work. It reports failed logins as retryable. If it
-   * accepts an outdated password, that login becomes invalid as soon as the node applies the password change.
+   * Checks a credential, and calls `done` once, now or later.
+   *
+   * If no leader is reachable, the check uses this node's possibly stale copy of the users, so that status requests and
+   * stale reads still work. In that case:
+   * - A failed login is reported as retryable.
+   * - An old password may be accepted. That login ends when this node applies the password change.
    */
   login(credential: Credential, origin: Origin, done: (verdict: Verdict) => void): void {
     const { service, users, audit } = this.#options;
@@ -99,8 +102,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // If the client has logged in, apply the permission rule of `status` requests, which refuses an expired login.
-      // Otherwise a client with an expired login would silently get the answer for anonymous clients.
+      // A client with an expired login must get an error, not the answer for anonymous clients. So if there is a login, use
+      // the rule for `status` requests, which refuses expired logins.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });
@@ -142,7 +145,7 @@ export class Logins {
   }
 }
 
-/** Logs a user in by client certificate. Issues no token, because it would stay valid after the certificate is revoked. */
+/** Logs a user in by client certificate. Issues no token, because a token would outlive a revoked certificate. */
 function byCertificate(name: string | undefined, user: User | undefined): Verdict {
   if (user !== undefined) return { name: user.name, token: "", lifeMs: 0, login: loginOf(user) };
   if (name === undefined)

@@ -50,8 +50,8 @@ export class PasswordChecks {
   /** Throttles failed logins. Unknown names are tracked separately, so that a flood of them cannot evict real users. */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
-   * Caches a fast, salted hash of each verified password, so that the next login can skip argon2id. Changing a user replaces
-   * the `User` object, which invalidates the entry.
+   * Caches a fast, salted hash of each verified password, so that the next login can skip argon2id. A changed user gets a
+   * new `User` object, so the hash of an old password is never found.
    */
   readonly #digests = new WeakMap<User, Bytes>();
 
@@ -90,8 +90,8 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // Drop the cached digest of the user's password. With it, the right password succeeds even when the queue is full, so
-      // "busy" reveals a wrong guess. An attacker could keep the queue full and test guesses without any throttling.
+      // The queue is full, so forget the user's cached password digest. Otherwise an attacker could keep the queue full and
+      // guess without throttling: a wrong password would get "busy", and the right one would match the digest above.
       if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }

@@ -8,9 +8,10 @@ import { type IndexRead, ownSource } from "../caller.ts";
 export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
- * A linearizable read without data, used to wait until this node is up to date. The logins and new watches of one event loop
- * turn share a barrier, and are then checked against the newest permissions. The barrier fails if no leader answers, or if
- * this node is far behind.
+ * A linearizable read that returns no data. Logins and new watches wait for it, so that this node checks them against the
+ * newest permissions. One barrier serves a whole turn of the event loop.
+ *
+ * The barrier fails if no leader answers, or if this node is far behind.
  */
 export class ReadBarrier implements IndexRead {
   readonly type = "index";

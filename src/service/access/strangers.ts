@@ -25,7 +25,7 @@ export class Strangers {
     this.#replies = replies;
   }
 
-  /** Called while a large request is still arriving. If its client lacks a required login, refuses it and returns true. */
+  /** Refuses a large, partly received request if the client must log in first. Returns true if the request was refused. */
   refuseLarge(replyTo: ReplyTo): boolean {
     const { connection } = replyTo;
     if (connection.context?.purpose !== "client") return false;

@@ -21,7 +21,7 @@ export interface ConfigurationChangesOptions {
 /** Proposes new configurations of the cluster to Raft. */
 export class ConfigurationChanges {
   readonly #options: ConfigurationChangesOptions;
-  /** The last list of members in which this node's own entry was found to be up to date. */
+  /** The member list that `updateOwnProfile` last found up to date. The same list is not checked again. */
   #checked: Members | undefined;
 
   constructor(options: ConfigurationChangesOptions) {
@@ -59,15 +59,15 @@ export class ConfigurationChanges {
    */
   leaveJoint(): void {
     const { raft, driver, members } = this.#options;
-    // Raft refuses changes while it transfers the leadership. After the transfer, the new leader proposes the final
-    // configuration. If the transfer fails, this node proposes it later.
+    // Raft refuses configuration changes during a leadership transfer. Whichever node leads afterwards proposes the final
+    // configuration.
     const mayChange = driver.isReady && raft.isSettled && !raft.isTransferring;
     if (mayChange && isJoint(members())) driver.changeConfiguration(encodeMembers(afterJoint(members())));
   }
 
   /**
-   * Keeps the leader's own entry in the member list up to date: proposes a new configuration if its addresses, name or
-   * supported feature level have changed. Does nothing on a follower, where the class `OwnAddress` has this job.
+   * If the member list has an outdated address, name or feature level for this leader, proposes a corrected list. Does
+   * nothing on a follower: followers use the class `OwnAddress` instead.
    */
   updateOwnProfile(): void {
     const { raft, driver, members, nodeId, profile } = this.#options;

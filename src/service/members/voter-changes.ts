@@ -9,7 +9,7 @@ import type { ConfigurationChanges } from "./configuration-changes.ts";
 import { type MemberProgressOptions, progressOfMembers } from "./member-progress.ts";
 import type { PendingRequests } from "./pending-requests.ts";
 
-/** Before a membership change, the leader waits at most this many ms for the future voters to show that they are alive. */
+/** Before a membership change, the leader waits at most this many ms to hear from the voters of the new configuration. */
 const answerMsMax = 1_000;
 
 /** Returns whether a member has responded to this leader since the membership change was requested. See `heardSinceNow`. */
@@ -39,9 +39,11 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a function that tests whether a member is alive: the member must have responded to this leader after
-   * `heardSinceNow` was called, and within the last two election timeouts. Raft's own `isHeard` is not enough, because it
-   * stays true for a while after a crash. A membership change could then leave the cluster without a live majority.
+   * Returns a function that tests whether a member has responded since this call, and within the last two election
+   * timeouts.
+   *
+   * Raft's `isHeard` alone would count a member that has just crashed as alive. A membership change could then leave the
+   * cluster without a live majority.
    */
   heardSinceNow(): IsHeard {
     const { raft, nodeId } = this.#options;
@@ -56,9 +58,8 @@ export class VoterChanges {
   }
 
   /**
-   * Starts a membership change. First waits for a response from each promoted learner and from a majority of the future
-   * voters, to be sure that the new configuration can commit. Refuses the change if they seem to be down, or do not respond
-   * within `answerMsMax`.
+   * Starts a membership change once enough members have responded (`#hasEnough`), so that the new configuration can commit.
+   * Refuses the change if those members seem to be down, or do not respond within `answerMsMax`.
    */
   start(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
     const { clock, replies } = this.#options;
@@ -74,10 +75,7 @@ export class VoterChanges {
     this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
   }
 
-  /**
-   * Whether enough members have responded, according to `isHeard`. The change needs every learner that it promotes, and a
-   * majority of the future voters.
-   */
+  /** Whether a majority of the future voters has responded, including every learner that `change` promotes. */
   #hasEnough(change: VoterChange, isHeard: IsHeard): boolean {
     const after = afterJoint(withVoters(this.#options.members(), change)).incoming;
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;

@@ -18,7 +18,7 @@ interface Table {
  * per distinct prefix length. False positives are possible: each watcher must still check its own range.
  */
 export class BucketIndex {
-  /** The hash tables of watcher buckets, sorted by the length of the key prefix that they index. */
+  /** Sorted by `Table.length`. */
   readonly #tables: Table[] = [];
   /** The `Bucket.number` of the most recently created bucket. */
   lastNumber = 0;

@@ -12,8 +12,8 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * Once a page of events is a quarter full, it is cut off at the next revision that is a multiple of this number. Lagging
- * watchers that started at different revisions thus reach the same page boundary, and can share the following pages.
+ * A page of events that is at least a quarter full ends before the next revision that is a multiple of this number. So
+ * watchers that start at revisions 5 and 20 may both continue at 128, and share all pages from there on.
  */
 const alignedRevisions = 128;
 

@@ -14,7 +14,7 @@ export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketC
   return { revision, kind, key: copyBytes(key), record, previous: "unread", bytes };
 }
 
-/** Returns the index of the first event at or after `revision` in the sorted `events`, or their length if there is none. */
+/** Returns the index of the first event at or after `revision`, or `events.length` if none. `events` must be sorted. */
 export function placeOf(events: readonly KeptEvent[], revision: number): number {
   let low = 0;
   for (let high = events.length; low < high; ) {
@@ -29,7 +29,7 @@ export function placeOf(events: readonly KeptEvent[], revision: number): number 
 export class RecentEvents {
   /** The cached events, sorted by revision. */
   readonly events: KeptEvent[] = [];
-  /** The buckets whose `recent` list is not empty. */
+  /** The groups of watchers that have cached events in their list `Bucket.recent`. */
   readonly #buckets = new Set<Bucket>();
   #bytes = 0;
 

@@ -32,8 +32,8 @@ export const sweepEveryMs = 1_000;
  */
 export const sweepsPerProgress = 5;
 /**
- * When at least `crowdMin` watchers share a key prefix, an up-to-date watcher waits up to `restMs` ms before its next page,
- * so that events are batched. Otherwise every put would send a page to every watcher, and saturate the CPU.
+ * If at least `crowdMin` watchers share a key prefix, those that have caught up pause for up to `restMs` ms between pages
+ * of events. Without this batching, every put would send a page to every watcher, and saturate the CPU.
  */
 export const crowdMin = 32;
 export const restMs = 10;
@@ -43,7 +43,7 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * How long, in ms, a page of events built for one up-to-date watcher may be reused for further watchers. This is about the
- * time needed to send the page to a large group.
+ * For this many ms, a page with the newest events may be reused for other watchers. That is about the time needed to send
+ * one page to many watchers.
  */
 export const sharedMs = 5;

@@ -49,7 +49,10 @@ export class WatchRequests {
     this.#options = options;
   }
 
-  /** Handles a watch request, which is a list of `WatchOrder`s. Returns false for any other method. Throws DecodeError. */
+  /**
+   * Handles a watch request: a list of instructions such as "open watch 3". Returns false for any other RPC method. Throws
+   * DecodeError if the request is malformed.
+   */
   dispatch(replyTo: ReplyTo, reader: ByteReader): boolean {
     if (replyTo.method !== method.watch) return false;
     const { replies, freshness, markDirty } = this.#options;
@@ -92,8 +95,8 @@ export class WatchRequests {
 }
 
 /**
- * Holds the watches of one connection, and sends their messages (notices) to the client. Consecutive identical pages of
- * events are merged into one message with several watch ids.
+ * Holds the watches of one connection, and sends their messages to the client. If several watches in a row get the same page
+ * of events, the page is sent once, with all their ids.
  */
 class Notices {
   readonly connection: Connection<ConnectionInfo>;
@@ -133,7 +136,7 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // Write a large page at once, so that the time for copying it is charged to the budget `watchTurnMs`.
+    // Copying a large page is slow. Do it now, while the time still counts against the watches' time limit (`watchTurnMs`).
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -142,8 +145,8 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // End the watch if its page of events is too large for a frame. Large pages are never shared, so `ids` has one entry.
-    // The watcher stays paused until the client closes it.
+    // End the watch if its page of events is too large for a frame. Only one watch is affected, because large pages are
+    // never shared. The server keeps the watch paused until the client closes it.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

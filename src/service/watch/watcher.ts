@@ -13,10 +13,7 @@ export interface WatchSink extends Asker {
    * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
    */
   page(page: EventPage): void;
-  /**
-   * Called in reply to `Watches.askProgress`, right after a call of `page`. The field `upTo` of that page is the revision
-   * that the watch has reached.
-   */
+  /** Answers `Watches.askProgress`. Always follows a page, whose `upTo` is the revision that the watch has reached. */
   progress(): void;
   /** Called when the service refuses or terminates the watch. The sink gets no further calls. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;
@@ -40,7 +37,7 @@ export class Bucket {
   /** `recent` has all events of the bucket from this revision on. */
   since: number;
   readonly recent: KeptEvent[] = [];
-  /** The watchers that have seen all events of the bucket, and wait for the next one. */
+  /** The watchers that have seen all events of this bucket, and wait for a new event. */
   readonly idle = new LinkedList<Watcher>();
   watcherCount = 0;
 
@@ -55,8 +52,8 @@ export interface Position {
   /** The oldest revision that may still have events to send to the watcher. */
   readonly revision: number;
   /**
-   * If the previous page ended in the middle of `revision`, the number of that revision's events to skip; otherwise 0. The
-   * number refers to all events in the watcher's `Bucket`, including those that the watcher filters out.
+   * How many events of `revision` to skip, because earlier pages covered them. 0 unless a page ended inside `revision`.
+   * Events of the `Bucket` that this watcher filters out count too.
    */
   readonly passed: number;
 }

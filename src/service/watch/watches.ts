@@ -108,9 +108,11 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Opens a watch for the events from the revision `from` on. `from` may be above this node's current revision, because the
-   * client may have reconnected from a node that is further ahead. The sink gets the first page or a refusal: at once, or
-   * after a permission check if authentication is enabled. Returns undefined if the watch is refused at once.
+   * Opens a watch that starts at the revision `from`. This node need not have reached `from` yet: the client may come from
+   * a node that is further ahead.
+   *
+   * `sink` gets the first page or a refusal at once, unless it must wait for a permission check. Returns undefined if the
+   * watch is refused at once.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
@@ -330,7 +332,7 @@ export class Watches implements HistoryListener {
     this.#options.driver.schedule();
   }
 
-  /** Sends the watcher its next page of events, if possible. Then moves the watcher to the queue for its new state. */
+  /** Sends the watcher its next page of events. Queues it instead if the client is slow or the events are not in memory. */
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
@@ -349,7 +351,7 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // The client holds back a partly received revision until a page marks it as complete. Send that page even if empty.
+    // If the client has only part of a revision, it waits for a page that ends the revision. Send that page even if empty.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
