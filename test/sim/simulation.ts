@@ -561,13 +561,18 @@ export class Simulation implements Observer {
     });
   }
 
-  /** A removed node asks the members that it knows. When all of them have left, too, it cannot learn of its removal. */
+  /**
+   * A removed node asks the members that it knows. It cannot learn of its removal when all of them have left, too, or have
+   * moved to addresses that its configuration does not list. A founder's configuration lists only the founders.
+   */
   #canBeTold(machine: SimMachine, voters: readonly NodeId[]): boolean {
     const { incoming, outgoing } = this.#cores.get(machine)!.configuration;
     const known = this.machines.filter(
       (other) => other.isUp && [...incoming, ...outgoing].includes(this.#idOf(other)!),
     );
-    return known.some((other) => voters.includes(this.#idOf(other)!));
+    const isFound = (other: SimMachine) =>
+      other.moves === 0 || machine.joinVia !== undefined || other.place < this.plan.founders;
+    return known.some((other) => voters.includes(this.#idOf(other)!) && isFound(other));
   }
 
   #checkHistory(): void {
