@@ -178,7 +178,8 @@ export class WriteQueue {
     const [nowMs, helloMs] = [this.#options.clock.monotonicMs(), end.serverTimeMs];
     if (leaderTime !== undefined) this.#newestTime = leaderTime;
     else if (helloMs > 0) this.#newestTime = { timeMs: helloMs, atMs: nowMs };
-    // No server has reported the lease clock yet. Send 0: the leader refuses the session and replies with the right time.
+    // No server has reported the cluster's time yet. Use 0 as the session's creation time. The leader then refuses the
+    // session as too old, and its reply contains the right time.
     if (this.#newestTime === undefined) return 0;
     return this.#newestTime.timeMs + Math.floor(nowMs - this.#newestTime.atMs);
   }

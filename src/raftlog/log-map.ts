@@ -6,7 +6,7 @@ import { TermTable } from "./term-table.ts";
 
 /**
  * The in-memory index of the log: each entry's term and segment file, and which entries are configurations. Recovery fills
- * the map from the files, and each save extends it. Both call `beginSegment` and then `append`.
+ * the map from the files, and each save extends it. Call `beginSegment` for each file, then `append` for its entries.
  *
  * Invariant: each entry from `firstIndex` to `lastIndex` lies in exactly one segment's range [from, to), and the ranges
  * ascend. A segment's range is empty if all its entries were overwritten.

@@ -99,7 +99,9 @@ export class LogWriter {
 
   /**
    * Asynchronously writes the batch prepared with `startBatch`. Calls `done` when it is durable or has failed, but never
-   * after `close`. With `beginning` set to "anew", the batch atomically replaces the old log when it becomes durable.
+   * after `close`.
+   *
+   * After a snapshot has made the old entries obsolete, `beginning` is "anew". The batch then atomically replaces the log.
    */
   append(start: SegmentStart, beginning: Beginning, done: BatchDone): void {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");

@@ -43,16 +43,16 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The store's `historyFloor` when the last full compaction was scheduled. No further full compaction is scheduled until
-   * `historyFloor` rises above this value.
+   * The oldest kept revision (`historyFloor`) when the last merge of all store files was scheduled. Another such merge
+   * waits until that revision has risen.
    */
   #mergedFloor = 0;
   /**
-   * A scheduled full compaction waits until the store has flushed up to this log index; undefined if none is scheduled. The
-   * flush saves `historyFloor`, which tells the compaction which revisions to drop.
+   * A scheduled merge waits until the store has flushed up to this log index; undefined if none is scheduled. The
+   * flush saves `historyFloor`, which tells the merge which revisions to drop.
    */
   #mergeIndex: number | undefined;
-  /** The earliest time for the next full compaction (monotonic ms). The longer the last one took, the longer the wait. */
+  /** The earliest time for the next merge of all files (monotonic ms). The longer the last one took, the longer the wait. */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {

@@ -2,7 +2,7 @@
  * The wire format of client requests. Each request is a common header (`head`), followed by the method's arguments:
  *
  *     head    = headBytes varint, remainingMs varint, options u8, principal varint, field*
- *     options = stale 1 | mayForward 2 | isForwarded 4
+ *     options = the sum of these bits: stale 1, mayForward 2, isForwarded 4
  *     field   = tag u8, bytes            tag 1: userGeneration u32. Unknown tags are skipped
  *     Get         = head, flags u8 (1: `withLife`), key bytes
  *     Put, Delete, Propose = head, command        (kv/command.ts), up to the end
@@ -14,6 +14,7 @@
  * - `stale`: the receiving node answers the read from its own, possibly outdated, state.
  * - `mayForward`: a follower may forward the request to the leader.
  * - `isForwarded`: a member has forwarded the request. Clients never set this option.
+ * - `withLife`: the reply also has the metadata of the key, such as its revisions.
  * - `principal`, `userGeneration`: the user of a forwarded request (kv/users/login.ts). Ignored in other requests.
  *
  * Example, a request with 5 seconds left: 04 88 27 00 00.

@@ -23,8 +23,10 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * The incoming connections, oldest first, grouped by node id, purpose and `Applicant.isAdmitted`. Each group has its own
-   * limit, so a server on a copied data folder cannot evict the connections of the real member.
+   * The incoming connections of peers, in groups that each have their own limit. Each group is ordered oldest first.
+   *
+   * A group has one node id, one kind of connection and one value of `isAdmitted`. A server on a copied data folder has the
+   * real member's id, but is not admitted. So it gets another group, and cannot evict the real member's connections.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

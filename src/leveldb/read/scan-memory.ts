@@ -21,7 +21,7 @@ export class ScanMemory {
     return bytes === pieceBytes ? piece : piece.subarray(0, bytes);
   };
 
-  /** Gives all buffers that `take` has lent back to the pool. They must not be used afterwards. */
+  /** Returns the buffers from `take` to the pool. They must not be used afterwards. */
   release(): void {
     for (const piece of this.#taken) if (free.length < freeMax) free.push(piece);
     this.#taken.length = 0;

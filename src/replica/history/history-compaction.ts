@@ -120,8 +120,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Flushes the memtable after a history compaction, at most once a minute. The store can free old values only after a flush
-   * has saved the new `compactRevision`, and an idle store would not flush for a long time.
+   * Flushes the memtable after a history compaction, at most once in `history.leastMs`. The store can free old values
+   * only after a flush has saved the new `compactRevision`, and an idle store would not flush for a long time.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;

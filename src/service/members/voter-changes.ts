@@ -39,8 +39,8 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a function that tests whether a member has responded since this call, and within the last two election
-   * timeouts.
+   * Returns a function that tests whether a member is alive. The member must have replied after `heardSinceNow` was
+   * called, and its last reply must be at most two election timeouts old.
    *
    * Raft's `isHeard` alone would count a member that has just crashed as alive. A membership change could then leave the
    * cluster without a live majority.
