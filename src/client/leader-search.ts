@@ -65,6 +65,8 @@ export class LeaderSearch {
    */
   #memberCount: number;
   #memberNames: string;
+  /** When the present list of members arrived, in monotonic ms. */
+  #membersAtMs = 0;
   #at: number;
   /** Whether any member has replied, even with a refusal, during the current pass through the list of servers. */
   #hasHeardMember = false;
@@ -294,9 +296,15 @@ export class LeaderSearch {
    */
   #learnFrom(end: ClientEnd): void {
     const { servers } = end;
-    if (servers === "" || servers === this.#toldMembers.get(end)) return;
+    if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
     this.#toldMembers.set(end, servers);
-    this.learn(servers.split(" ").flatMap((text) => parseAddress(text) ?? []));
+    const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
+    // An idle connection may hold a list from long ago, whose servers are all gone. So an older list only adds servers.
+    if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
+    else {
+      this.#membersAtMs = end.serversAtMs;
+      this.learn(addresses);
+    }
   }
 
   #placeOf(address: Address): number {

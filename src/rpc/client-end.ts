@@ -106,6 +106,8 @@ export class ClientEnd {
   #backOffMs = backOffMinMs;
   #connectedAt = 0;
   #servers = "";
+  /** When `servers` arrived, in monotonic ms. */
+  serversAtMs = 0;
   #clusterId = noId;
   #redialledAtOnceAt = Number.NEGATIVE_INFINITY;
   /**
@@ -190,6 +192,11 @@ export class ClientEnd {
    */
   get servers(): string {
     return this.#servers;
+  }
+
+  #setServers(servers: string): void {
+    this.#servers = servers;
+    this.serversAtMs = this.#env.clock.monotonicMs();
   }
 
   /** The cluster id that the server reported in the latest successful handshake. `noId` if it had no cluster yet. */
@@ -367,7 +374,7 @@ export class ClientEnd {
     this.#retire("another one was made beside it");
     this.#connection = connection;
     this.#reply = reply;
-    if (reply.servers !== "") this.#servers = reply.servers;
+    if (reply.servers !== "") this.#setServers(reply.servers);
     this.#clusterId = reply.clusterId;
     this.#connectedAt = this.#env.clock.monotonicMs();
     this.#silence.reset();
@@ -465,7 +472,7 @@ export class ClientEnd {
     frame: (connection, frame) => {
       if (frame.kind === frameKind.reply) this.#answered(connection, frame);
       else if (frame.kind === frameKind.message && frame.method === method.servers)
-        this.#servers = frame.reader().text(helloServersBytesMax);
+        this.#setServers(frame.reader().text(helloServersBytesMax));
       else this.#options.onFrame?.(frame);
     },
     answersAgain: (connection) => this.#answersAgain(connection),

@@ -42,6 +42,23 @@ test("three servers are replaced at the same time under load", async () => {
   await expectUnharmed(cluster, workload, news, slowest);
 }, 60_000);
 
+test("a client that only watched while all servers were replaced twice still finds the cluster", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 10_000 });
+  const watch = client.watch({ key: "a" });
+  await watch.started;
+  const updates = watch[Symbol.asyncIterator]();
+  for (const old of [0, 1]) {
+    const place = cluster.add();
+    cluster.join(place, old);
+    expect((await runOn(cluster, place, ["member", "replace", pairOf(cluster, old, place)])).code).toBe(0);
+    await expectRemoved(cluster, old);
+    await runOn(cluster, place, ["put", "a", "2"]);
+    await updates.next();
+  }
+  expect(await client.get("a")).toBe("2");
+}, 60_000);
+
 test("a learner receives all data and does not vote until it is promoted", async () => {
   await using cluster = await Cluster.start();
   const client = cluster.client({ timeoutMs: 20_000 });

@@ -136,6 +136,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   failed(reason: string, isForeign: boolean): void {
+    this.#connection?.learnMembers();
     void this.#connection?.close();
     this.#connection = undefined;
     this.#failed.set(this.#server, isForeign);

@@ -89,6 +89,11 @@ export class WatchConnection {
     });
   }
 
+  /** Passes the server's last list of members to the client. The list may have arrived after the last reply. */
+  learnMembers(): void {
+    this.#core.search.heard(this.#end);
+  }
+
   close(): Promise<void> {
     this.#owner = undefined;
     this.#timer?.cancel();
@@ -128,7 +133,7 @@ export class WatchConnection {
 
   #answered(number: number, result: CallResult): void {
     if (this.#owner === undefined) return;
-    this.#core.search.heard(this.#end);
+    this.learnMembers();
     const reply = replyOf(result, {
       read: (payload) => ({ requests: payload.varint(), notices: payload.varint() }),
     });
