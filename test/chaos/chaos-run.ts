@@ -102,8 +102,13 @@ const fieldMenu = [
 /** Data that is written at the start, so that the transfer of a snapshot takes some time. */
 const ballast = { name: "ballast", count: 800, keys: 800, valueBytes: 2_400 };
 
-/** The longest time without an acknowledged write. The faults leave moments in which a majority can work. */
+/** The longest time without an acknowledged write. */
 const silenceMsMax = 30_000;
+/**
+ * After this time without an acknowledged write, new faults wait for the next write. On a slow machine, the faults would
+ * otherwise come faster than the servers restart. Also, the next kill would hide a server that is stuck.
+ */
+const holdAfterMs = 10_000;
 const lookEveryMs = 100;
 /** So few old revisions that a run of some minutes compacts them. The servers always keep those of the last minute. */
 const historyRevisions = 1_000;
@@ -312,6 +317,7 @@ class ChaosRun {
           if (!isBeat) return holdMs + prng.int(500, 4_000);
           return Math.min(Math.max(holdMs + prng.int(100, 1_200), beatMsMin), beatMsMax);
         },
+        isHeld: () => this.#recorder.silenceMs > holdAfterMs,
         began: (fault, { target, holdMs }) => {
           this.#faults.began(fault, isBeat);
           const forTime = holdMs === 0 ? "" : `, for ${(holdMs / 1000).toFixed(1)} s`;

@@ -8,6 +8,8 @@ export interface FaultTrackOptions {
   readonly prng: Prng;
   /** Returns the time between the start of a fault and the start of the next one, in ms. */
   readonly nextMs: (prng: Prng, holdMs: number) => number;
+  /** While this returns true, no new fault begins. */
+  readonly isHeld: () => boolean;
   readonly began: (fault: Fault, begun: Begun) => void;
   /** Called when a fault is over and had an effect. */
   readonly met: (fault: Fault) => void;
@@ -26,7 +28,7 @@ export class FaultTrack {
 
   /** Starts faults until the signal, and ends all of them. Rejects when the start or the end of a fault fails. */
   async run(signal: AbortSignal): Promise<void> {
-    const { prng, nextMs } = this.#options;
+    const { prng, nextMs, isHeld } = this.#options;
     const failed = Promise.withResolvers<never>();
     failed.promise.catch(() => {});
     while (!signal.aborted) {
@@ -40,6 +42,7 @@ export class FaultTrack {
       this.#healing.add(healed);
       healed.then(() => this.#healing.delete(healed), failed.reject);
       await Promise.race([sleep(nextMs(prng, holdMs), signal), failed.promise]);
+      while (isHeld() && !signal.aborted) await Promise.race([sleep(100, signal), failed.promise]);
     }
     await Promise.all(this.#healing);
   }
