@@ -11,6 +11,5 @@ export const canary: Canary = {
   ],
   kinds: ["power-cut-at", "power-cut"],
   isStatic: true,
-  firstSeed: 430,
-  runsMax: 200,
+  runsMax: 600,
 };
