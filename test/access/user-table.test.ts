@@ -149,7 +149,7 @@ test("the leader makes a new signing key every day, and a token outlives one suc
   const env = { clock: new ManualClock(), disk: replica.disk, random32: () => prng.u32() };
   const parts = [
     { env, config: { dataDir: "data" } },
-    { machine, time: {}, driver: { isReady: true } },
+    { machine, time: { isRunning: true } },
     { gate: {}, propose },
   ];
   const leader = new NodeUsers(...(parts as unknown as ConstructorParameters<typeof NodeUsers>));
