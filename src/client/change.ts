@@ -9,7 +9,7 @@ import type { AnswerHead } from "../rpc/reply.ts";
 import type { WriteOptions } from "./call-options.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 
-/** What a write changes. The client sends it to the servers inside a command (kv/command.ts). */
+/** Each write makes one change. The client sends the change to the servers inside a command (kv/command.ts). */
 export type Change =
   | { readonly type: "put"; readonly key: KeptBytes; readonly value: KeptBytes }
   | { readonly type: "delete"; readonly key: KeptBytes }

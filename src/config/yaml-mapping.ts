@@ -300,7 +300,7 @@ interface Source {
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * What error messages show instead of a line number: the name of the flag or environment variable that held this YAML, or
+   * Error messages show this instead of a line number: the name of the flag or environment variable that held this YAML, or
    * `noFile`. Undefined if the YAML came from the configuration file.
    */
   readonly place: Place | undefined;

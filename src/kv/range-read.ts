@@ -21,7 +21,7 @@ import { decodeKeyRecord, type KeyRecord } from "./key-record.ts";
 import { visitedKeysMax } from "./state-limits.ts";
 
 export interface RangeRead {
-  /** What the read returns. With "versions", it returns all retained versions of one key, newest first. */
+  /** Selects the kind of result. With "versions", the read returns all retained versions of one key, newest first. */
   readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
   /** Whether to begin with the last key of the range. */
   readonly isReverse: boolean;

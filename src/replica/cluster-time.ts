@@ -47,7 +47,7 @@ export interface ClusterTimeOptions {
 }
 
 /**
- * What the leader has heard from one voter in this term. `heardAtMs` is when the last reply arrived. `heardAtMs` and
+ * The leader keeps this record for each voter in its term. The voter's last reply arrived at `heardAtMs`. `heardAtMs` and
  * `wallAtMs` are on the leader's monotonic clock.
  */
 interface Voter {

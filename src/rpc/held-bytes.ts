@@ -13,7 +13,7 @@ export interface Holder {
  * connections could reach theirs at once.
  */
 export class HeldBytes {
-  /** What error messages call this group of connections, for example "clients". */
+  /** Error messages use this name for the group of connections, for example "clients". */
   readonly #name: string;
   readonly #bytesMax: number;
   readonly #collect: () => void;

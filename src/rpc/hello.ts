@@ -47,7 +47,7 @@ export const noId = "0000000000000000";
 
 export type HelloRole = "peer" | "client";
 /**
- * What a connection is used for. Only servers that authenticate their peers use `join` and `locate`.
+ * Each connection has one purpose. Only servers that authenticate their peers use `join` and `locate`.
  *
  * - `bulk`: large messages between peers.
  * - `control`: urgent messages between peers, which must not wait behind large ones.

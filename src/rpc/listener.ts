@@ -34,7 +34,7 @@ import {
 } from "./wire-limits.ts";
 
 /**
- * What `ListenerOwner.greet` returns: the reply to a handshake. The listener adds the protocol version. Omitted fields
+ * `ListenerOwner.greet` returns this reply to a handshake. The listener adds the protocol version. Omitted fields
  * are sent empty, or as 0.
  */
 export type Greeting = {

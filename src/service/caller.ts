@@ -27,7 +27,7 @@ export interface Source {
 /** A dummy connection for the requests that a node makes itself. */
 export const ownSource: Source = { isOpen: true, isBacklogged: () => false, hold: () => {} };
 
-/** Who sends a request, and from where. */
+/** Identifies the user and the connection that sent a request. */
 export interface Asker {
   readonly source: Source;
   /** The sender's login. Undefined for an anonymous client. */

@@ -1,4 +1,4 @@
-/** What `lock` and `elect` share: they acquire a lock, run a command while they hold it, and release it. */
+/** `lock` and `elect` share these steps: they acquire a lock, run a command while they hold it, and release it. */
 
 import { once } from "node:events";
 import { defaultLockTtlMs } from "../../client/client-limits.ts";

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 const empty: Buffer = Buffer.alloc(0);
 
 /**
- * A queue of bytes. It uses one buffer that grows by doubling, so many tiny pushes need no more memory than one large push.
+ * This queue keeps its bytes in one buffer, which grows by doubling. A small push needs no buffer of its own.
  * The queue never overwrites bytes, so the result of `take` stays valid.
  */
 export class ByteQueue {

@@ -24,7 +24,7 @@ export interface Change {
 }
 
 /**
- * What `undoTo` needs to roll back a change of `key`. `change` is the earlier change of the same key; undefined if there
+ * `undoTo` uses this to roll back a change of `key`. `change` is the earlier change of the same key; undefined if there
  * was none.
  */
 interface Undo {

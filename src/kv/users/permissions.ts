@@ -38,7 +38,7 @@ export type Request =
 export type Rank = "user" | "admin" | "server";
 export type Use = "read" | "write";
 
-/** What the sender of a request is allowed to do. `isPermitted` checks requests against it. */
+/** The sender of a request has these rights. `isPermitted` checks the request against them. */
 export interface Rights {
   is(rank: Rank): boolean;
   mayUse(use: Use, keys: Bytes | KeyRange): boolean;

@@ -13,7 +13,7 @@ import type { RowSink } from "../run/row-stream.ts";
 import { chainSeed, decodeFooter, metaBlocks } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
-/** What MANIFEST, or the footer of a file, says about the file. */
+/** These fields describe a file. They come from MANIFEST or from the file's footer. */
 type Description = Pick<TableFile, "rows" | "blocks" | "checksum" | "smallest" | "largest">;
 
 interface Version {

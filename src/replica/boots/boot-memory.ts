@@ -27,7 +27,7 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * What this node remembers of one peer:
+ * This node stores these fields for each peer:
  *
  * - `boot`: the peer's last start from which this node has accepted Raft messages
  * - `term`: the highest term in which the peer has voted, campaigned, led or accepted entries

@@ -1,6 +1,6 @@
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 
-/** What a member remembers of a peer. The member uses it to detect that the peer runs on a rolled-back data folder. */
+/** A member keeps this record for each peer. The record shows whether the peer runs on a rolled-back data folder. */
 export interface Remembered {
   /**
    * The peer's latest boot (process start) that passed this member's checks. Earlier boots need not be remembered: a data

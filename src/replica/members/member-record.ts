@@ -19,7 +19,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { Profile } from "./profile.ts";
 
 /**
- * What a member does. `incoming` and `outgoing` exist only in a joint configuration.
+ * Each member has one role. `incoming` and `outgoing` exist only in a joint configuration.
  *
  * - `voter`: votes
  * - `incoming`: was a learner before the change, and is a voter after it
