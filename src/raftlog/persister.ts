@@ -17,7 +17,7 @@ import {
   writeEntry,
   writeHardState,
 } from "./records.ts";
-import { type RecoveredLog, recoverLog } from "./recovery.ts";
+import { describeCut, type RecoveredLog, recoverLog } from "./recovery.ts";
 import { isStartOfLog } from "./segment.ts";
 import { SegmentFiles } from "./segment-files.ts";
 import type { StoredSegment } from "./stored-segment.ts";
@@ -86,9 +86,10 @@ export class Persister implements LogView {
     report: (line: string) => void,
   ): Persister {
     disk.createFolder(folder);
-    const recovered = recoverLog(disk, folder, owner, report);
+    const recovered = recoverLog(disk, folder, owner);
     const [lastBatch, batchMin] = [recovered?.last.number ?? 0, options.batchMin ?? 0];
     if (lastBatch < batchMin) throw setBackError(folder, batchMin, lastBatch);
+    if (recovered?.torn !== undefined) report(describeCut(recovered.torn));
     // First remove old files: on a full disk, the next write may need their space.
     removeFiles(disk, folder, recovered?.obsoletePaths ?? [], report);
     return new Persister(disk, folder, owner, { ...defaultLogOptions, ...options }, recovered);

@@ -55,10 +55,19 @@ export interface TornWrite {
   readonly batch: number;
 }
 
+/** Returns the log line that reports the removal of a torn write. */
+export function describeCut({ path, offset, bytes, batch }: TornWrite): string {
+  return (
+    `Cut a torn write off the Raft log: "${path}" at byte ${offset}, ${bytes} bytes of batch ${batch}, ` +
+    "which looks like a write that a crash interrupted"
+  );
+}
+
 export interface RecoveredLog {
   readonly map: LogMap;
   readonly hardState: HardState;
   readonly last: LastBatch;
+  readonly torn: TornWrite | undefined;
   /** The paths of segment files that a newer segment has completely superseded. */
   readonly obsoletePaths: readonly string[];
 }
@@ -67,24 +76,14 @@ export interface RecoveredLog {
  * Reads the log in a folder. Returns undefined when the folder has no log. Throws CORRUPTION for damage, FORMAT for
  * another format, and IDENTITY for the log of another node.
  */
-export function recoverLog(
-  disk: Disk,
-  folder: string,
-  owner: LogOwner,
-  report: (line: string) => void,
-): RecoveredLog | undefined {
+export function recoverLog(disk: Disk, folder: string, owner: LogOwner): RecoveredLog | undefined {
   const obsoletePaths: string[] = [];
   const segments = chainOf(readSegments(disk, folder, owner), obsoletePaths);
   if (segments.length === 0) return undefined;
   const scan = new LogScan(disk, batchSeed(owner));
   for (let at = 0; at < segments.length; at++) scan.segment(segments[at]!, segments[at + 1]);
   assert(scan.last !== undefined, "every segment has a first batch");
-  if (scan.torn !== undefined)
-    report(
-      `Cut a torn write off the Raft log: "${scan.torn.path}" at byte ${scan.torn.offset}, ${scan.torn.bytes} bytes ` +
-        `of batch ${scan.torn.batch}, which looks like a write that a crash interrupted`,
-    );
-  return { map: scan.map, hardState: scan.hardState, last: scan.last, obsoletePaths };
+  return { map: scan.map, hardState: scan.hardState, last: scan.last, torn: scan.torn, obsoletePaths };
 }
 
 /** Returns the segments (files of the log) in a folder, the oldest first. */

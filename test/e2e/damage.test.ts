@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
 import { Cluster } from "./cluster.ts";
+import { killDuringPut } from "./interrupted-put.ts";
 import { batchHeaderBytes, readSegments } from "./log-files.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 
@@ -28,9 +29,9 @@ beforeAll(async () => {
       cluster.restart(0);
       await cluster.awaitLeader();
     }
-    await client.put(key, `value of ${key} ${"x".repeat(200)}`);
+    const value = `value of ${key} ${"x".repeat(200)}`;
+    await (key === keys.at(-1) ? killDuringPut(cluster, key, value) : client.put(key, value));
   }
-  await cluster.kill9(0);
   pristine = `${temporaryFolder()}/data`;
   cpSync(cluster.dataDir(0), pristine, { recursive: true });
 }, 30_000);
@@ -105,7 +106,7 @@ describe("a server starts when the end of its log is torn, and logs what it has 
   inLastBatch("a bit of its length is flipped", (path, offset) => flipBit(path, offset + 16, 1));
 });
 
-test("a server refuses to start when its log lacks entries that its store holds", async () => {
+test("a server refuses to start when its log lacks entries that its store holds, and reports no cut", async () => {
   await restore();
   const said = await saidAtStart(async () => {
     await cluster.awaitLeader();
@@ -114,13 +115,14 @@ test("a server refuses to start when its log lacks entries that its store holds"
   expect(said).toContain("stopping: SIGTERM");
   const segment = readSegments(cluster.dataDir(0)).at(-1)!;
   const batch = segment.batches.at(-1)!;
-  // This removes the first entry of the new leader, which the store already holds.
-  truncateSync(segment.path, batch.offset);
+  // This tears the first entry of the new leader, which the store already holds.
+  truncateSync(segment.path, batch.offset + 10);
   expect(segment.batches.length).toBeGreaterThan(1);
   const refusal = await saidAtStart(async () => expect(await cluster.servers[0]!.ended()).toBe(2));
   expect(refusal).toMatch(
     /Cannot use the Raft log: ".*\/log" was set back .* or has lost its end.* replace this node: /,
   );
+  expect(refusal).not.toContain("Cut a torn write");
 }, 20_000);
 
 describe("a server refuses to start after a flipped bit before the last batch, and names the file and the offset", () => {

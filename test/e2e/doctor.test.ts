@@ -6,6 +6,7 @@ import { runPath } from "../../src/leveldb/folder-names.ts";
 import { filesOf, readManifest } from "../../src/leveldb/manifest.ts";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
+import { killDuringPut } from "./interrupted-put.ts";
 import { readSegments } from "./log-files.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 
@@ -21,7 +22,7 @@ beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1, limits: { memtableBytes: "64KiB" } });
   const client = cluster.client();
   for (let at = 0; at < 60; at++) await client.put(`key ${at}`, "v".repeat(4000));
-  await cluster.kill9(0);
+  await killDuringPut(cluster, "last", "the last value");
   killed = join(temporaryFolder(), "killed");
   cpSync(cluster.dataDir(0), killed, { recursive: true });
   cluster.restart(0);
