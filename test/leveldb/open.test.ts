@@ -73,6 +73,20 @@ describe("open, close and destroy", () => {
     expect(db.tables.openCount).toBe(0);
   });
 
+  test("a power cut during destroy never leaves runs without a MANIFEST", () => {
+    const db = new TextStore();
+    db.put("a", "1");
+    db.flush();
+    db.store.close();
+    const moments: MemoryDisk[] = [];
+    db.disk.beforeStep = () => void moments.push(db.disk.fork());
+    LevelDB.destroy(db, folder);
+    const listings = moments.flatMap((disk) => [...disk.images()]).map((image) => image.list(folder));
+    const withRuns = listings.filter((names) => names.some((name) => name.endsWith(".run")));
+    expect(withRuns.length).toBeGreaterThan(0);
+    for (const names of withRuns) expect(names).toContain("MANIFEST");
+  });
+
   test("destroy removes only the files of the store, and refuses a store that is open", () => {
     const db = new TextStore();
     db.put("a", "1");

@@ -237,6 +237,7 @@ export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (lin
 export function removeStore(disk: Disk, folder: string): void {
   for (const name of disk.list(folder)) if (isRunName(name)) disk.remove(`${folder}/${name}`);
   disk.remove(manifestTemporaryPath(folder));
+  disk.syncFolder(folder);
   disk.remove(manifestPath(folder));
   disk.syncFolder(folder);
 }
