@@ -1,8 +1,9 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { KVError } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
+import { startWithHttp } from "./http-cluster.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 import { canMount, mountTmpfs, resizeTmpfs } from "./tmpfs.ts";
 import { until } from "./wait.ts";
@@ -126,4 +127,49 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
     await free.awaitLeader();
     await expectAll(free, acknowledged, 50_000);
   }, 120_000);
+});
+
+describe.if(canMount)("over HTTP", () => {
+  const valueBytes = 50_000;
+  /** Returns the status of the put, or 0 if the connection failed. */
+  const put = (url: string, number: number) =>
+    fetch(`${url}/v1/kv/key%20${number}`, {
+      method: "PUT",
+      body: String(number).padStart(valueBytes, "."),
+    }).then(
+      ({ status }) => status,
+      () => 0,
+    );
+
+  test("a put that fills the disk is not acknowledged, and the earlier puts survive", async () => {
+    const disk = mountTmpfs("16m")!;
+    await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
+    const [url] = (await startWithHttp(cluster)) as [string];
+    const acknowledged: number[] = [];
+    for (let number = 0; cluster.servers[0]!.isRunning && number < 1000; number++) {
+      const status = await put(url, number);
+      expect([0, 201, 503, 504]).toContain(status);
+      if (status === 201) acknowledged.push(number);
+    }
+    expect(await cluster.servers[0]!.ended()).toBe(1);
+    expect(cluster.logOf(0)).not.toContain("bug in kvraft");
+    expect(acknowledged.length).toBeGreaterThan(50);
+    expect(resizeTmpfs(disk, "256m")).toBe(true);
+    cluster.restart(0);
+    await cluster.awaitLeader();
+    await expectAll(cluster, acknowledged, valueBytes);
+  });
+
+  test("a backup that fills the temporary folder is refused, leaves no file, and harms nothing", async () => {
+    const temporary = mountTmpfs("1m")!;
+    await using cluster = new Cluster({ nodes: 1 });
+    const [url] = (await startWithHttp(cluster, { TMPDIR: temporary })) as [string];
+    for (let number = 0; number < 60; number++) expect(await put(url, number)).toBe(201);
+    const refused = await fetch(`${url}/v1/snapshot`);
+    expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining("TMPDIR")]);
+    await until("the unfinished backup is removed", () => readdirSync(temporary).length === 0);
+    expect(await put(url, 60)).toBe(201);
+    expect(resizeTmpfs(temporary, "64m")).toBe(true);
+    expect((await (await fetch(`${url}/v1/snapshot`)).bytes()).length).toBeGreaterThan(61 * valueBytes);
+  });
 });

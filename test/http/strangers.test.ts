@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { parseRequestHead } from "../../src/http/wire/request-head.ts";
 import { TurnBudget } from "../../src/http/wire/turn-budget.ts";
 import { HttpWorld } from "./http-world.ts";
 
@@ -131,4 +132,8 @@ test("steps beyond the time of a turn wait for later turns, in order, but a shor
   expect(done).toEqual([0, 1, 2, 3]);
   void turns.run(() => done.push(9), 100);
   expect(done).toEqual([0, 1, 2, 3, 9]);
+});
+
+test("a header loses the spaces and tabs around its value, and keeps the byte 0xA0", () => {
+  expect(parseRequestHead(`${put}Name: \t\xa0a b\xa0 \t`).headers.get("name")).toBe("\xa0a b\xa0");
 });

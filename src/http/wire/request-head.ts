@@ -74,9 +74,12 @@ function parseHeaders(lines: readonly string[]): Map<string, string> {
   return headers;
 }
 
-/** Trims `text`, unless it contains the byte 0xA0: `trim` treats that byte as white space, but HTTP does not. */
+/** Removes spaces and tabs at both ends. `trim` would also remove the byte 0xA0, which is not white space in HTTP. */
 function withoutBlanks(text: string): string {
-  return text.includes("\xa0") ? text : text.trim();
+  let [start, end] = [0, text.length];
+  while (start < end && " \t".includes(text[start]!)) start++;
+  while (start < end && " \t".includes(text[end - 1]!)) end--;
+  return text.slice(start, end);
 }
 
 function bodyBytesOf(headers: ReadonlyMap<string, string>, isOld: boolean): number | "chunked" {
