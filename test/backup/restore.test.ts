@@ -358,7 +358,7 @@ test("a node that never made its store is backed up from its log alone", async (
     config.dataDir,
     "--uncommitted",
   );
-  expect(saved).toMatchObject({ status: 0, out: expect.stringContaining("saved 1 keys") });
+  expect(saved).toMatchObject({ status: 0, out: expect.stringContaining("saved 1 key (") });
   expect(existsSync(join(config.dataDir, "store"))).toBe(false);
 }, 20_000);
 

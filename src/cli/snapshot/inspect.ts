@@ -4,7 +4,7 @@ import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellError } from "../messages.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine, keysText } from "../output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 
 export const snapshotInspectCommand: Command = {
@@ -84,7 +84,7 @@ function describe({
   return [
     `cluster: ${clusterId}`,
     `state: revision ${revision}, entry ${index} of term ${term}, level ${level}`,
-    `content: ${keys} keys, ${bytes} bytes`,
+    `content: ${keysText(keys)}, ${bytes} bytes`,
     ...(leases === undefined ? [] : [`leases: ${leases}, keys with a time to live: ${expiringKeys}`]),
     `made: ${createdAt} by kvraft ${version}`,
     `checksum: ${checksum}, whole`,

@@ -3,7 +3,7 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine, keysText } from "../output.ts";
 import { ProgressLine, percentOf } from "../progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
 import { withBackup } from "./inspect.ts";
@@ -71,7 +71,7 @@ export const snapshotRestoreCommand: Command = {
         context.stdout.write(
           call.settings.format === "json"
             ? jsonLine({ dataDir, me, servers: servers.length, keys, revision, checksum })
-            : `prepared ${JSON.stringify(dataDir)} with ${keys} keys at revision ${revision}, for place ${me} of ` +
+            : `prepared ${JSON.stringify(dataDir)} with ${keysText(keys)} at revision ${revision}, for place ${me} of ` +
                 `${servers.length}; ${nextStep(servers.length)}\n`,
         );
         return exitStatus.done;

@@ -6,7 +6,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { tellProblem } from "../messages.ts";
-import { jsonLine, roundedSize } from "../output.ts";
+import { jsonLine, keysText, roundedSize } from "../output.ts";
 import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
@@ -180,7 +180,7 @@ function uncommittedText({ first, last }: EntryRange, isIn: boolean): string {
 
 function tell(context: Context, call: Call, path: string, backup: Backup): void {
   const { index, term, revision, keys, bytes } = backup;
-  const saved = `saved ${keys} keys (${bytes} bytes) at revision ${revision}, entry ${index} of term ${term}`;
+  const saved = `saved ${keysText(keys)} (${bytes} bytes) at revision ${revision}, entry ${index} of term ${term}`;
   if (path === "-") context.stderr.write(`${saved}\n`);
   else if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, ...backup }));
   else context.stdout.write(`${saved}, in ${JSON.stringify(path)}\n`);
