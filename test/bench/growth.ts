@@ -6,7 +6,7 @@ import { awaitQuiet, medianOf } from "./data-cluster.ts";
 import { type Aim, printAims, printTable, rounded } from "./markdown.ts";
 import { withCluster } from "./operations-cluster.ts";
 import { numberOption, numbersOption } from "./options.ts";
-import { totalMegabytes } from "./processes.ts";
+import { totalDiskReadBytes, totalMegabytes } from "./processes.ts";
 
 const nodeCounts = numbersOption("NODES", [3, 5, 7]);
 const keyCounts = numbersOption("KEYS", [100_000, 1_000_000, 10_000_000]).toSorted((a, b) => a - b);
@@ -16,6 +16,9 @@ const seconds = numberOption("SECONDS", 2);
 const warmUpSeconds = numberOption("WARM_UP", 6);
 /** More keys are measured only with three nodes, because all nodes share one disk. */
 const keysOfManyNodesMax = 1_000_000;
+/** The warm-up of gets ends when the disk delivers fewer bytes for each get than this, a hundredth of a block. */
+const warmDiskBytes = 40;
+const warmUpRoundsMax = 20;
 
 const rows: (string | number)[][] = [];
 const aims: Aim[] = [];
@@ -73,14 +76,34 @@ async function compareGets(clusters: readonly [small: Cluster, large: Cluster]):
   await fillKeys(clusters[0], { keyCount: few });
   await loadLeader(clusters[0], warmUpSeconds, { keyCount: few });
   await Promise.all(clusters.map(awaitQuiet));
-  const gets = async (at: 0 | 1) =>
-    checked("gets", await loadLeader(clusters[at], seconds, { keyCount: keyCounts[at]!, mix: { get: 1 } }))
-      .perSecond;
+  const round = async (name: string) => ({
+    small: await measureGets(name, clusters[0], few),
+    large: await measureGets(name, clusters[1], many),
+  });
+  // Some kernels drop unused files from the page cache within a minute. The first gets then measure the disk.
+  for (let count = 0; count < warmUpRoundsMax; count++) {
+    const { small, large } = await round("warm-up");
+    if (Math.max(small.diskBytes, large.diskBytes) < warmDiskBytes) break;
+  }
   const rates: { small: number; large: number }[] = [];
-  while (rates.length <= rounds) rates.push({ small: await gets(0), large: await gets(1) });
-  // The first round was the warm-up.
-  rates.shift();
+  while (rates.length < rounds) {
+    const { small, large } = await round("measured");
+    rates.push({ small: small.perSecond, large: large.perSecond });
+  }
   const [small, large] = [medianOf(rates, (rate) => rate.small), medianOf(rates, (rate) => rate.large)];
   const what = `gets at ${rounded(many)} keys (${rounded(large)}/s), times those at ${rounded(few)} (${rounded(small)}/s)`;
   aims.push([what, large / small, "at least", 0.8]);
+}
+
+async function measureGets(name: string, cluster: Cluster, keyCount: number) {
+  const before = totalDiskReadBytes(pidsOf(cluster));
+  const { perSecond, operations } = checked(
+    "gets",
+    await loadLeader(cluster, seconds, { keyCount, mix: { get: 1 } }),
+  );
+  const diskBytes = Math.round((totalDiskReadBytes(pidsOf(cluster)) - before) / operations);
+  console.error(
+    `  ${name}, ${rounded(keyCount)} keys: ${rounded(perSecond)} gets/s, ${diskBytes} bytes from the disk for each`,
+  );
+  return { perSecond, diskBytes };
 }

@@ -21,6 +21,12 @@ export function totalMegabytes(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (Number(kibibytesOf(pid)) * 1024) / 1e6, 0);
 }
 
+/** Returns how many bytes these processes have read from the disk. Reads from the kernel's page cache do not count. */
+export function totalDiskReadBytes(pids: readonly number[]): number {
+  const bytesOf = (pid: number) => /^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))![1];
+  return pids.reduce((sum, pid) => sum + Number(bytesOf(pid)), 0);
+}
+
 const quietShare = 0.1;
 
 /** Waits until the processes together use less than a tenth of a processor for `quietMs`, but at most `waitMsMax`. */
