@@ -52,8 +52,8 @@ import {
 export interface ChaosOptions {
   readonly seed: number;
   readonly durationMs: number;
-  /** On a slow machine, the run continues until this many operations are acknowledged, for at most twice its duration. */
-  readonly acknowledgedMin?: number;
+  /** On a slow machine, the run continues until this returns true, for at most twice its duration. */
+  readonly isEnough?: (soFar: Pick<ChaosReport, "recorder" | "faults" | "events">) => boolean;
   readonly nodes: number;
   /** Whether all connections use mutual TLS, and users are on. */
   readonly isSecure?: boolean;
@@ -213,11 +213,13 @@ class ChaosRun {
     const recording = this.#cluster.client({ timeoutMs: 20_000 });
     await this.#watchers.start(recording, this.#watchingClients, new Prng(this.#options.seed));
     const over = new AbortController();
-    const { durationMs, acknowledgedMin = 0 } = this.#options;
+    const { durationMs, isEnough = () => true } = this.#options;
     const endMs = performance.now() + durationMs;
     const timer = setInterval(() => {
       const lateMs = performance.now() - endMs;
-      if (lateMs >= 0 && (this.#recorder.counts.ok >= acknowledgedMin || lateMs >= durationMs)) over.abort();
+      if (lateMs < 0 || over.signal.aborted) return;
+      const soFar = { recorder: this.#recorder, faults: this.#faults, events: this.#events() };
+      if (lateMs >= durationMs || isEnough(soFar)) over.abort();
     }, lookEveryMs);
     const { signal } = over;
     this.#signal = signal;

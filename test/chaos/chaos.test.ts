@@ -13,7 +13,14 @@ test("20 s of faults: what the clients saw is linearizable, and nothing was lost
   const report = await runChaos({
     seed,
     durationMs: 20_000,
-    acknowledgedMin: 501,
+    isEnough: ({ recorder, faults, events }) =>
+      recorder.counts.ok > 500 &&
+      faults.beats >= 7 &&
+      events.snapshotsBegun >= 1 &&
+      events.replacementsBegun >= 1 &&
+      events.programOperations > 20 &&
+      events.pastReads > 2 &&
+      events.framesLost > 0,
     nodes: 3,
     print: (line) => lines.push(line),
   });

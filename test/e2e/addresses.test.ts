@@ -101,7 +101,7 @@ test("a member that moves to the port of a dead member keeps working, and so doe
 test("a server that lost its folder joins again at its old address, and replaces its old node", async () => {
   await using cluster = await Cluster.start();
   await cluster.client({ timeoutMs: 10_000 }).put("a", "1");
-  const lost = ((await cluster.leader())! + 1) % 3;
+  const lost = ((await cluster.awaitLeader()) + 1) % 3;
   const oldId = (await cluster.status())[lost]!.nodeId!;
   await cluster.kill9(lost);
   rmSync(cluster.dataDir(lost), { recursive: true });

@@ -107,8 +107,8 @@ test("clients with unfinished large frames are cut off when their frames take to
   const most = await mostWhileSending(strangers, part);
   const cut = () => strangers.filter(({ isClosed }) => isClosed).length;
   await until("most are cut off", () => cut() >= 30, 5_000);
-  expect(cluster.logOf(leader)).toMatch(
-    /clients hold more than 33554432 bytes together, and this one \d+ of them/,
+  await until("the limit in the log", () =>
+    /clients hold more than 33554432 bytes together, and this one \d+ of them/.test(cluster.logOf(leader)),
   );
   expect(await cluster.client().get("large")).toHaveLength(4 * mebibyte);
   await until("the others are, too, since they stand still", () => cut() === 40, 15_000);

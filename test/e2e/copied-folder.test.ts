@@ -1,6 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { BunDisk } from "../../src/env/bun-disk.ts";
+import type { NodeId } from "../../src/raft/types.ts";
+import { BootMemory } from "../../src/replica/boots/boot-memory.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
@@ -47,6 +50,12 @@ function copyOf(cluster: Cluster, index: number, dataDir: string): ServerProcess
   return new ServerProcess(`${path}.yml`, `${path}.txt`);
 }
 
+/** Waits until the others have admitted the second start of node 2. Equal logs do not show that. */
+async function awaitAdmitted(cluster: Cluster): Promise<void> {
+  for (const index of [0, 1])
+    await until(`node ${index} admits node 2`, () => cluster.logOf(index).includes("admitted start 2"));
+}
+
 const saysWhatToDo = /it is a copy of the node's folder, or was set back.*must not vote.*--join/s;
 
 test("a folder that is set back to an older copy is condemned, and no write is lost", async () => {
@@ -86,14 +95,18 @@ test("a node that was set back forms no majority with a node that was away, and 
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
+  await awaitAdmitted(cluster);
   await cluster.awaitEqual();
   await cluster.stop(1);
   await putAll(cluster, "key");
-  // Only node 0 has the writes, and only node 0 remembers the last process of node 2. It restarts first.
+  // Only node 0 will have the writes, and it restarts last. Node 1 remembers the last process of node 2.
   await cluster.kill9(0);
   await cluster.kill9(2);
   setBack(cluster, 2, copy);
-  for (const index of [0, 2, 1]) cluster.restart(index);
+  const mark = cluster.logOf(1).length;
+  for (const index of [2, 1]) cluster.restart(index);
+  await until("node 1 refuses the copy", () => /Refused .*copy/.test(cluster.logOf(1).slice(mark)));
+  cluster.restart(0);
   await expectAll(cluster, "key");
 }, 60_000);
 
@@ -102,6 +115,7 @@ test("a copy of a folder waits while the original node answers, and is refused w
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
+  await awaitAdmitted(cluster);
   await cluster.awaitEqual();
   await putAll(cluster, "before");
   const second = copyOf(cluster, 2, copy);
@@ -164,12 +178,17 @@ test("a complete copy does not take the place of a running original, whether lea
 }, 60_000);
 
 test("a copy of a running node is refused because its log is too old, although it knows all boots", async () => {
-  await using cluster = await Cluster.start({ timings });
+  // With the short timings, a busy machine could cause an election. The copy would then be refused for its term.
+  await using cluster = await Cluster.start();
   await putAll(cluster, "before");
   await cluster.awaitEqual();
   const copy = copyFolder(cluster, 2);
   await putAll(cluster, "key");
-  await cluster.awaitEqual();
+  const { nodeId, lastIndex } = (await cluster.awaitEqual())[2]!;
+  // If node 2 leads, the others learn only from its next heartbeat how far its log goes.
+  const knownTo = (index: number) =>
+    BootMemory.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId)?.index ?? 0;
+  await until("a member knows the log of node 2", () => Math.max(knownTo(0), knownTo(1)) >= lastIndex!);
   await cluster.kill9(2);
   setBack(cluster, 2, copy);
   rmSync(join(cluster.dataDir(2), "LOCK"), { force: true });
@@ -202,6 +221,7 @@ test("new members refuse a folder that was set back, although they never met its
   await cluster.stop(2);
   const copy = copyFolder(cluster, 2);
   cluster.restart(2);
+  await awaitAdmitted(cluster);
   await cluster.awaitEqual();
   await putAll(cluster, "key");
   await cluster.kill9(2);

@@ -3,7 +3,7 @@ import { cpSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:
 import { Prng } from "../../src/env/prng.ts";
 import { Cluster } from "./cluster.ts";
 import { killDuringPut } from "./interrupted-put.ts";
-import { batchHeaderBytes, readSegments } from "./log-files.ts";
+import { awaitRecordedBatch, batchHeaderBytes, readSegments } from "./log-files.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 
 // The tests damage the Raft log of a single node. After kill -9, as after a power cut, the log has more entries than the
@@ -108,15 +108,17 @@ describe("a server starts when the end of its log is torn, and logs what it has 
 
 test("a server refuses to start when its log lacks entries that its store holds, and reports no cut", async () => {
   await restore();
+  let offset = 0;
   const said = await saidAtStart(async () => {
     await cluster.awaitLeader();
+    // A stop does not record the last batch while another write of `admitted` is under way.
+    offset = (await awaitRecordedBatch(cluster.dataDir(0))).offset;
     expect(await cluster.stop(0)).toBe(0);
   });
   expect(said).toContain("stopping: SIGTERM");
   const segment = readSegments(cluster.dataDir(0)).at(-1)!;
-  const batch = segment.batches.at(-1)!;
   // This tears the first entry of the new leader, which the store already holds.
-  truncateSync(segment.path, batch.offset + 10);
+  truncateSync(segment.path, offset + 10);
   expect(segment.batches.length).toBeGreaterThan(1);
   const refusal = await saidAtStart(async () => expect(await cluster.servers[0]!.ended()).toBe(2));
   expect(refusal).toMatch(

@@ -9,6 +9,7 @@ import { Cluster } from "./cluster.ts";
 import { killDuringPut } from "./interrupted-put.ts";
 import { readSegments } from "./log-files.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
+import { until } from "./wait.ts";
 
 // `kvraft doctor` on the folder of a real server: while the server runs, after it stopped, after kill -9, and with
 // damage.
@@ -22,6 +23,9 @@ beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 1, limits: { memtableBytes: "64KiB" } });
   const client = cluster.client();
   for (let at = 0; at < 60; at++) await client.put(`key ${at}`, "v".repeat(4000));
+  // A thread writes the runs in the background.
+  const store = join(cluster.dataDir(0), "store");
+  await until("several runs", () => filesOf(readManifest(new BunDisk(), store)).length > 1);
   await killDuringPut(cluster, "last", "the last value");
   killed = join(temporaryFolder(), "killed");
   cpSync(cluster.dataDir(0), killed, { recursive: true });

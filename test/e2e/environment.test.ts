@@ -81,7 +81,9 @@ test("the cluster tells names, client addresses and peer addresses, and keeps to
   expect((await run("put", "long", "x".repeat(2000))).code).toBe(4);
   const status = await run("status");
   expect(status.stdout).toMatch(/ NAME\n.* alpha\n.* beta\n.* gamma\n/);
-  expect(await Bun.file(logOf("beta")).text()).toContain(`connected to alpha at 127.0.0.1:${peerPorts[0]}`);
+  await until("beta is connected to alpha", async () =>
+    (await Bun.file(logOf("beta")).text()).includes(`connected to alpha at 127.0.0.1:${peerPorts[0]}`),
+  );
   expect(await Bun.file(logOf("beta")).text()).toContain(
     `(beta) listens on 0.0.0.0:${ports[1]}, and is found at 127.0.0.1:${ports[1]}; for other members on ` +
       `0.0.0.0:${peerPorts[1]}, and is found at 127.0.0.1:${peerPorts[1]}`,

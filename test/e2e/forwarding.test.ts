@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { kvraft, type Outcome } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
+import { until } from "./wait.ts";
 
 // Goal: a client that can reach only one follower can do everything. Method: a preload file changes the connections of
 // the command to all other servers. They go to a port where nothing listens, or to a port that accepts connections and
@@ -57,6 +58,11 @@ test("without a majority, a stale read from a follower shows its age, and a line
   await cluster.client().put("a", "1");
   const run = through(cluster, follower, 1);
   expect(await run("get", "a")).toMatchObject({ stdout: "1\n", code: 0 });
+  // The follower may not have applied the put yet, and knows the age of its data only after a heartbeat.
+  await until("the follower has the value and its age", async () => {
+    const { stdout } = await run("get", "--stale=10s", "a");
+    return stdout === "1\n";
+  });
   for (const index of cluster.ports.keys()) if (index !== follower) await cluster.kill9(index);
   expect(await run("--timeout", "2s", "get", "a")).toMatchObject({ stdout: "", code: 3 });
   const stale = await run("get", "--stale", "a");

@@ -31,9 +31,16 @@ test("fuzz: 10 % loss, 10 % long delay, node crashes", async () => {
   workload.read(newClient());
   workload.read(newClient());
 
+  const sumOf = (what: "dropped" | "delayed", some = proxies) =>
+    some.reduce((sum, proxy) => sum + proxy[what], 0);
+  const isEnough = () =>
+    workload.acknowledgedCount > 50 &&
+    sumOf("dropped", clientProxies) > 20 &&
+    sumOf("dropped", nodeProxies) > 100;
   const endMs = performance.now() + runMs;
   let crashes = 0;
-  while (performance.now() < endMs) {
+  // On a slow machine, the run continues until enough has happened, for at most twice its duration.
+  while (performance.now() < endMs + (isEnough() ? 0 : runMs)) {
     await Bun.sleep(prng.int(300, 1500));
     const index = prng.int(0, 2);
     await cluster.kill9(index);
@@ -44,8 +51,6 @@ test("fuzz: 10 % loss, 10 % long delay, node crashes", async () => {
   await workload.stop();
   for (const proxy of proxies) proxy.weather = undefined;
   const nodes = await cluster.awaitEqual(30_000);
-  const sumOf = (what: "dropped" | "delayed", some = proxies) =>
-    some.reduce((sum, proxy) => sum + proxy[what], 0);
   process.stdout.write(
     `${sumOf("dropped")} frames lost, ${sumOf("delayed")} delayed, ${crashes} crashes, terms to ${nodes[0]!.term}; ` +
       `${workload.acknowledgedCount} writes acknowledged, ${workload.unknownCount} unknown, ${workload.readCount} reads\n`,

@@ -24,6 +24,7 @@ class HangingCluster {
       server.start();
     }
     await cluster.awaitLeader();
+    await cluster.awaitEqual();
     return new HangingCluster(cluster);
   }
 
@@ -84,9 +85,10 @@ const boundMs = 10_000;
 /** Makes the leader's disk hang until another node leads. Returns how long the clients waited. */
 async function hangLeader(hanging: HangingCluster, what: "store" | "log" | "names"): Promise<void> {
   const { cluster } = hanging;
-  const leader = await cluster.awaitLeader();
   const writes = load(cluster);
   await Bun.sleep(500);
+  // On a busy machine, the start of the load may cause an election.
+  const leader = await cluster.awaitLeader();
   writes.slowest();
   const before = cluster.logOf(leader).length;
   hanging.hang(leader, what);

@@ -1,5 +1,8 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BootMemory } from "../../src/replica/boots/boot-memory.ts";
+import { until } from "./wait.ts";
 
 /** The place of a batch in its segment. This file reads the format of src/raftlog/batch.ts with code of its own. */
 export interface Batch {
@@ -36,6 +39,14 @@ export function readSegments(dataDir: string): Segment[] {
     lastBatch = segment.afterBatch;
   }
   return chain;
+}
+
+/** Waits until a running node has recorded in `admitted` that its present last batch is synced. Returns this batch. */
+export async function awaitRecordedBatch(dataDir: string): Promise<Batch> {
+  const batch = readSegments(dataDir).at(-1)!.batches.at(-1)!;
+  const recorded = () => BootMemory.check(new BunDisk(), dataDir).logBatch;
+  await until(`batch ${batch.number} is recorded`, () => recorded() >= batch.number, 20_000, recorded);
+  return batch;
 }
 
 function readSegment(path: string, name: string): Segment {

@@ -58,7 +58,7 @@ test("member list shows three voters", async () => {
 });
 
 test("leader transfer makes the named server the leader", async () => {
-  const to = ((await cluster.leader())! + 1) % 3;
+  const to = ((await cluster.awaitLeader()) + 1) % 3;
   const { stdout, code } = await cluster.cli(["leader", "transfer", cluster.address(to)]);
   expect({ stdout, code }).toEqual({ stdout: `${cluster.address(to)}\n`, code: 0 });
   expect(await cluster.leader()).toBe(to);
@@ -118,7 +118,7 @@ test("a server that was first started without --join refuses the flag later, and
 }, 90_000);
 
 test("member replace puts a new server in the place of a dead one, in one change, and nothing is lost", async () => {
-  const old = ((await cluster.leader())! + 1) % 3;
+  const old = ((await cluster.awaitLeader()) + 1) % 3;
   await cluster.kill9(old);
   const { address, server } = startJoining((old + 1) % 3);
   const replaced = await cluster.cli(["member", "replace", `${cluster.address(old)}=${address}`], {

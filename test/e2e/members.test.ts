@@ -81,6 +81,11 @@ test("a learner receives all data and does not vote until it is promoted", async
   for (const index of followers) cluster.restart(index);
   await cluster.awaitLeader();
 
+  // A new leader promotes the learner only when it has seen that the learner has caught up.
+  await until("the learner has caught up again", async () => {
+    const member = memberAt(cluster, learner, (await client.members()).members);
+    return member?.lag === 0 && member.behind === undefined;
+  });
   const promoted = await cluster.cli(["member", "promote", cluster.address(learner)]);
   expect(promoted).toMatchObject({ code: 0, stderr: "" });
   expect(promoted.stdout).toContain(`${cluster.address(learner)} is a voter now`);

@@ -3,6 +3,7 @@ import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
+import { awaitRecordedBatch } from "./log-files.ts";
 import { cleanUp } from "./processes.ts";
 
 // A part of a data folder is missing or was set back to an earlier state. The node has forgotten entries that it
@@ -30,7 +31,7 @@ async function acknowledgedWithout2(cluster: Cluster, isMidway: boolean): Promis
       cpSync(cluster.dataDir(1), copy, { recursive: true });
     }
   }
-  await Bun.sleep(300);
+  await awaitRecordedBatch(cluster.dataDir(1));
   return copy;
 }
 

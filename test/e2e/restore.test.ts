@@ -30,7 +30,7 @@ beforeAll(async () => {
     const record = await client.getRecord(key);
     if (record !== undefined) records.set(key, record);
   }
-  const leader = (await cluster.leader())!;
+  const leader = await cluster.awaitLeader();
   revision = (await cluster.status())[leader]!.revision!;
   for (const index of [0, 1, 2]) await cluster.kill9(index);
   survivor = cluster.dataDir(leader);

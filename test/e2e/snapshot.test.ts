@@ -85,14 +85,12 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
     if (proxy !== undefined)
       proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 30, delayMsMax: 40 };
   for (let fetches = 1; fetches <= 2; fetches++) {
-    cluster.restart(away);
-    await until("a transfer begins", () => countOf(cluster, away, fetchBegins) === fetches);
+    await restartUntilFetch(cluster, away);
     await Bun.sleep(1_000);
     await cluster.kill9(away);
     expect(countOf(cluster, away, fetchEnds)).toBe(0);
   }
-  cluster.restart(away);
-  await until("the third transfer begins", () => countOf(cluster, away, fetchBegins) === 3);
+  await restartUntilFetch(cluster, away);
   for (const proxy of proxies.all) proxy.weather = undefined;
   await awaitFetched(cluster, away, 1);
   await workload.stop();
@@ -153,6 +151,13 @@ async function putOverTheTail(cluster: Cluster): Promise<void> {
   await until("logs without their front", async () =>
     (await cluster.status()).every(({ reachable, firstIndex }) => !reachable || firstIndex! > before + 1),
   );
+}
+
+/** Starts a node, and waits until it begins a transfer. After an election, one process may begin several. */
+async function restartUntilFetch(cluster: Cluster, place: number): Promise<void> {
+  const before = countOf(cluster, place, fetchBegins);
+  cluster.restart(place);
+  await until("a transfer begins", () => countOf(cluster, place, fetchBegins) > before);
 }
 
 async function awaitFetched(cluster: Cluster, place: number, count: number): Promise<void> {

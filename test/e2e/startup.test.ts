@@ -156,7 +156,7 @@ test("a node whose configuration lists servers of another cluster logs that, and
 test("a node that moves to another port is found there by the others, also when it is the only member", async () => {
   const moved = await Cluster.start({ nodes: 3 });
   await moved.client().put("key", "value");
-  const follower = ((await moved.leader())! + 1) % 3;
+  const follower = ((await moved.awaitLeader()) + 1) % 3;
   expect(await moved.stop(follower)).toBe(0);
   const [port] = freePorts(1);
   moved.configure(follower, moved.ports.with(follower, port!));
