@@ -65,8 +65,8 @@ export class BackupReader {
    * an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // All user keys begin with `userByte`, so they form one block between the internal rows. The block is yielded only once,
-    // because the first `yield* users` exhausts the generator.
+    // All user keys begin with `userByte`, so they belong before the first internal row with a higher first byte.
+    // The first `yield* users` yields all user rows. Later ones yield nothing.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -43,9 +43,9 @@ export class BackupWriter {
   }
 
   /**
-   * Completes the file and returns the backup's metadata. The level, revision and clock come from the state machine's
-   * meta record, a row that was passed to `add`. Throws CORRUPTION if that record is damaged, or is missing although
-   * user keys were added.
+   * Completes the file and returns the backup's metadata. One of the added rows, the meta record, provides the feature
+   * level, the revision and the clock. Throws CORRUPTION if that row is damaged, or if the backup has user keys but no such
+   * row.
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();

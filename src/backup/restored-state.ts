@@ -14,7 +14,7 @@ import type { SavedRow, StateRow } from "./state-row.ts";
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
-/** A restored cluster skips this many revisions, to avoid reusing those that the old cluster assigned after the backup. */
+/** The old cluster may have used more revisions after the backup. A restored cluster skips this many, to avoid reuse. */
 const revisionsAhead = 2 ** 32;
 /**
  * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize client sessions of
@@ -52,7 +52,8 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  // The row `metaKey` must be yielded exactly once, at its place in key order. This array holds the row until then.
+  // Yield the metadata row exactly once, at its place in key order. `meta.splice(0)` takes the row out of this array, so a
+  // second call yields nothing.
   const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
   for (const row of saved) {
     if (!("storeKey" in row)) {
@@ -78,10 +79,11 @@ function restoredLease(value: Bytes): Bytes {
 }
 
 /**
- * Encodes the meta record of a restored cluster: its level, revision and clocks. Its history starts at `revision`.
+ * Encodes the feature level, revision and clocks of a restored cluster. The cluster's history starts at `revision`.
  *
- * A backup has no client sessions, so the new cluster could apply an old client's retried write twice. To prevent that, it
- * refuses sessions that started at or before `bornFloorMs`, and starts its lease clock after that time.
+ * A backup has no client sessions. So if a client of the old cluster retries a write, the new cluster cannot detect the
+ * duplicate. It therefore refuses all sessions that began at or before `bornFloorMs`. Its clock starts after that time, so
+ * it accepts new sessions.
  */
 function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;

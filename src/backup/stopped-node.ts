@@ -41,8 +41,8 @@ const segmentBytesMax = 64 * 1024;
 export class StoppedNode {
   readonly clusterId: string;
   /**
-   * The range of log entries after the node's last known commit index, or undefined if there are none. It is set even if
-   * `replay` skips these entries.
+   * The log entries after the node's last known commit index, or undefined if there are none. This field does not depend on
+   * whether they are replayed (the option `withUncommitted`).
    */
   readonly uncommitted: EntryRange | undefined;
   /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */

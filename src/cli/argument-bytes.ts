@@ -17,8 +17,8 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * Recovers the invalid UTF-8 bytes that the runtime lost when it decoded `args`. Returns the arguments with these bytes
- * escaped. `bytesOfArgument` converts each returned argument to its original bytes.
+ * The runtime decodes `args` as UTF-8, and loses all invalid bytes. This function puts these bytes back, in an escaped form.
+ * Pass a returned argument to `bytesOfArgument` to get its original bytes.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];

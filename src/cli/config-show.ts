@@ -31,7 +31,7 @@ export const configShowCommand: Command = {
     "kvraft config show config/server1.yml",
   ],
   run: async (context, call) => {
-    // Hide `-o json` from `sourceOf`, which would take it as the server's log format. Here it only formats the output.
+    // In this command, `-o json` only formats the output. `sourceOf` would use it as the server's log format, so hide it.
     const source = sourceOf({ ...call, settings: { ...call.settings, format: "plain" } });
     const hasServers =
       call.settings.configPath === undefined && new GivenSettings({ ...context.environment }).hasServers;

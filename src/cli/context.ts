@@ -203,7 +203,7 @@ export interface Command extends Syntax {
   readonly isShellOnly?: true;
   /**
    * Runs the command and returns the exit status. Throws a KvraftError or a KVError for an expected failure.
-   * `groups` has all commands, for help, the manual, completion and the prompt.
+   * `groups` lists all commands. Commands such as `help` need this list.
    */
   run(context: Context, call: Call, groups: readonly CommandGroup[]): Promise<number>;
 }

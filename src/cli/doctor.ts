@@ -106,7 +106,7 @@ function identityText({ nodeId, state, clusterId, place, members }: FolderIdenti
     case "alone":
       return `node ${nodeId} in no cluster yet, place ${place}`;
     case "joined":
-      // This node joined an existing cluster, so omit `place`: only founders have a position in the initial server list.
+      // `place` is a position in the cluster's initial list of servers. This node joined later, so omit `place`.
       return `node ${nodeId} of cluster ${clusterId}, joined`;
     default:
       return `node ${nodeId} of cluster ${clusterId}, ${state}, place ${place} of ${members.list.length}`;

@@ -84,7 +84,7 @@ function statusOf(nodes: readonly NodeStatus[]): number {
   return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
 }
 
-/** Formats the table of `kvraft status`. Its legend avoids role names, so that `grep leader` does not match the legend. */
+/** Formats the table of `kvraft status`. The column explanations name no roles, so that `grep leader` skips them. */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
   // Finds a node in the leader's list of followers. That list has the name and the lag even of an unreachable node.

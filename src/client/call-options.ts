@@ -14,7 +14,7 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** Identifies a held lock for the option `whileHeld`. `kvraft lock` passes both fields to the command that it runs. */
+/** A lock for the option `whileHeld`. A program run by `kvraft lock` gets the fields as KVRAFT_KEY and KVRAFT_FENCE. */
 export interface HeldLock {
   readonly key: GivenBytes;
   readonly fence: number;

@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** One function per running call of `onOwnConnections`, which ends that call's connections. `close` runs them all. */
+  /** Each running call of `onOwnConnections` keeps a function here that closes its connections. `close` runs them all. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 

@@ -29,8 +29,8 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * Just before a call's deadline, an attempt may have this many ms or less, and time out even on a healthy server. The call's
- * error message then reports why the previous attempt failed.
+ * A retry just before a call's deadline has little time, so it may time out even on a healthy server. If it had at most this
+ * many ms, the call's error message ignores that timeout and reports the previous failure.
  */
 export const lastMomentMs = 50;
 /** A call's error message normally quotes the last failed attempt. It uses this text if no attempt has failed yet. */

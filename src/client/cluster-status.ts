@@ -21,7 +21,8 @@ export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Prom
   const others = search.ends.filter((end) => !ends.includes(end));
   const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs, denials)));
   const all = [...nodes, ...withoutKnown(more, nodes)];
-  // Throw only if more servers denied access than returned a status. A lagging server may not know a new user yet.
+  // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
+  // access than returned a status.
   if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
   return [...all, ...displacedOf(all)];
 }

@@ -28,8 +28,8 @@ export class CompoundWrites {
   }
 
   /**
-   * Sends a put with a time to live, a lease or `whileHeld`. It needs a transaction: the plain put command has no
-   * options.
+   * Sends a put that has a time to live, a lease or `whileHeld`. The plain put command cannot carry these options, so this
+   * method sends a transaction.
    */
   async put(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<number> {
     const put = putOf(keyOf(key), valueBytes(value), lifetimeOf(options));

@@ -22,8 +22,8 @@ export class DeadlineTimer {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#atMs = deadlineMs;
-    // Fire slightly late, so that a request in flight hits its own timeout first. That timeout can report whether the
-    // request was sent.
+    // A request in flight has its own timeout, which also reports whether the request was sent. Fire this timer a little
+    // late, so that the request's own timeout comes first.
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
     this.#timer = this.#clock.after(waitMs, () => {
       this.stop();

@@ -65,7 +65,7 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    // These accesses throw if the view is out of bounds: `byteLength` for a DataView, and `at` for a typed array.
+    // Provoke an error if the view is out of bounds. A DataView then throws in `byteLength`, and a typed array in `at`.
     if (view.byteLength === 0 && !(view instanceof DataView))
       Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {

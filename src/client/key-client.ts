@@ -200,9 +200,11 @@ export class KeyClient {
   }
 
   /**
-   * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text, and resolves with the sum. A missing key
-   * counts as 0. Rejects as `put` does. If the value is not such an integer (`ErrNotNumber`) or the sum does not fit
-   * (`ErrOverflow`), the key stays unchanged and the call rejects with the outcome `done`.
+   * Adds `by` to a key's value, and resolves with the sum. The value is a signed 64-bit integer, stored as decimal text. A
+   * missing key counts as 0.
+   *
+   * Rejects as `put` does. Also rejects if the value is not such an integer (`ErrNotNumber`), or if the sum does not fit
+   * (`ErrOverflow`). These two errors have the outcome `done`, but the key is unchanged.
    */
   increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
     return this.#compound.increment(key, by, options);

@@ -264,12 +264,11 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Acquires the lock `name`. Waiters get the lock in the order in which their requests reached the servers. The lock is
-   * not reentrant. Its queue of waiters is stored as keys with the prefix `name + "/"`.
+   * Acquires the lock `name`. The lock is not reentrant. Waiters get it in the order in which their requests reached the
+   * servers. To join the queue, the call writes a key with the prefix `name + "/"`. This write can fail like `put`.
    *
-   * Rejects with `Locked` if the lock is still taken after `waitMs`. Joining the queue is a write, and can fail like
-   * `put`. Once queued behind a holder, the call keeps waiting through cluster outages. `signal` cancels only the wait,
-   * with `Aborted`; it does not release an acquired lock.
+   * While another holder has the lock, a queued call keeps waiting, even if the cluster is down. It rejects with `Locked`
+   * after `waitMs`, and with `Aborted` if `signal` is aborted. `signal` does not release an acquired lock.
    *
    * @example
    * await using lock = await client.lock("report");

@@ -25,8 +25,8 @@ export interface LeaderRequest<T> {
   /** True if the request changes the cluster's state. If such a call fails after a lost reply, its outcome is `unknown`. */
   readonly isChange?: true;
   /**
-   * An optional check of each answer; `members()` uses it to skip answers from followers. Return undefined to accept the
-   * answer, or `{leader}` to retry, with the leader's address if known. `end` is the server that answered.
+   * Checks a successful answer from the server `end`. Return undefined to accept the answer. Return `{leader}` to send the
+   * request again; `leader` is the leader's address, if known.
    */
   redirect?(answer: T, end: ClientEnd): { readonly leader: Address | undefined } | undefined;
 }
@@ -110,8 +110,8 @@ export class LeaderCall<T> implements PendingCall {
     this.#isAborted = true;
     this.#pause?.cancel();
     this.#context.waiting.delete(this);
-    // A change that was already sent (`offset >= 0`) may still take effect, so its outcome is unknown. An unsent request
-    // is dropped.
+    // If the request changes the cluster and was already sent (`offset >= 0`), it may still take effect. So the outcome of
+    // the call is unknown. If the request was not sent yet, the connection drops it.
     if (this.#isInFlight && this.offset >= 0 && this.#request.isChange) this.#openAttempts++;
     this.#lastFailure = "the call was aborted";
     this.#receiver.failed(this.#errorOf("Aborted"));
@@ -167,7 +167,7 @@ export class LeaderCall<T> implements PendingCall {
 
   #failed(reply: Failure): void {
     if (this.#isAborted) return;
-    // A very short attempt can time out even on a healthy server, so prefer an earlier failure for the error message.
+    // A very short attempt can time out even on a healthy server. In that case, keep the earlier error text, if any.
     const isTooShort = reply.isLate && this.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#retry(reply);

@@ -11,13 +11,13 @@ import { reportFailures } from "./failure-report.ts";
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * With more servers than this, the client pauses less between attempts: with twice as many, half as long. So the pauses for
- * trying all servers add up to about the same time, however long the list is.
+ * If the client knows more servers than this, it shortens the pause between attempts. Twice as many servers give half the
+ * pause. So the pauses of one round through all servers add up to about the same time.
  */
 const fewEnds = 3;
 /**
- * While the members answer but none leads, the client asks each of them this many times, which usually outlasts an
- * election. After that it also tries known servers that are not on its member list, in case the list is outdated.
+ * If the members answer but none leads, the client asks each of them this many times. An election usually ends sooner. After
+ * that, the client also tries the other servers that it knows, because its member list may be out of date.
  */
 const memberRoundsMax = 4;
 
@@ -28,7 +28,7 @@ const memberRoundsMax = 4;
 const detourAnswersPerDial = 64;
 /**
  * A server may refuse a request and yet name itself as the leader, for example right after its election. After this many
- * such refusals in a row, the client assumes that the server is deposed, and tries another one.
+ * such refusals in a row, the client assumes that the server no longer leads, and tries another one.
  */
 const selfNamedMax = 5;
 
@@ -70,13 +70,16 @@ export class LeaderSearch {
   #at: number;
   /** Whether any member has replied, even with a refusal, during the current pass through the list of servers. */
   #hasHeardMember = false;
-  /** The last list of member addresses received from each server. An unchanged list is not processed again. */
+  /** For each server, the member addresses that it reported last. If it reports the same list again, the client skips it. */
   readonly #toldMembers = new WeakMap<ClientEnd, string>();
-  /** The server that named `current` as the leader. It is asked to forward requests if the client cannot reach `current`. */
+  /** The server that named `current` as the leader. If `current` is unreachable, this server forwards the requests to it. */
   #leaderNamedBy: ClientEnd | undefined;
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
-  /** Counts answers from a forwarding member. After every `detourAnswersPerDial` of them, the client dials the leader. */
+  /**
+   * Counts the answers to requests that another member has forwarded to the leader. After every `detourAnswersPerDial`
+   * answers, the client tries again to connect to the leader directly.
+   */
   #detourAnswers = 0;
   /** How many times in a row a server has refused a request and named itself as the leader. */
   #selfNamed = 0;
@@ -166,14 +169,12 @@ export class LeaderSearch {
   }
 
   /**
-   * Notes that an attempt at `end` has failed, and chooses the server for the next attempt. Returns how long to wait
-   * before the next attempt, in ms. `timeoutMs` was the time limit of the failed attempt.
+   * Records that a request to the server `end` has failed, and chooses the server for the retry. Returns the delay before
+   * the retry, in ms. `timeoutMs` was the time limit of the failed request.
    *
-   * If the attempt timed out and `timeoutMs` was less than half the usual limit, the search stays with the same server.
-   * A healthy but distant leader may simply need longer.
-   *
-   * If `end` is still connecting, the search prefers a server that is already connected. `end` keeps connecting in the
-   * background.
+   * - If `end` is still connecting, the retry prefers a connected server. `end` keeps connecting in the background.
+   * - Otherwise, after a timeout of less than half the usual limit, the retry goes to the same server. That server may be a
+   *   healthy leader that is far away.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
     const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
@@ -214,8 +215,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Implements the option `failFast`; call it after `failed`. If every server's port was found closed, returns an error
-   * text and forgets the failures, so that the next request tries all servers again. Otherwise returns undefined.
+   * Implements the option `failFast`. Call it after `failed`. Returns an error text if the ports of all servers were closed,
+   * otherwise undefined. When it returns a text, it also forgets the failures, so the next request tries all servers again.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -227,8 +228,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Called after each answer while the client reaches the leader only through another member. Switches back to the direct
-   * connection, `leader`, if it is ready. Otherwise redials it after every `detourAnswersPerDial` answers.
+   * While another member forwards the requests to the leader, the client calls this after each answer. If the direct
+   * connection `leader` is ready, switches back to it. Otherwise dials the leader once per `detourAnswersPerDial` answers.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -280,8 +281,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether to follow a redirect from the server `end` to `leader`. False if `leader` is undefined or `isPinned` is set.
-   * Also false once `selfNamedMax` redirects in a row have pointed back to the server that sent them.
+   * Whether to follow a redirect from the server `end` to `leader`. False if the client uses only its configured servers
+   * (`isPinned`). Also false once servers have redirected to themselves `selfNamedMax` times in a row.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;
@@ -299,7 +300,8 @@ export class LeaderSearch {
     if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
     this.#toldMembers.set(end, servers);
     const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
-    // An idle connection may hold a list from long ago, whose servers are all gone. So an older list only adds servers.
+    // This member list may be older than the client's current list. Then only add its servers. Do not replace the current
+    // list, because all servers of the older list may be gone.
     if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
     else {
       this.#membersAtMs = end.serversAtMs;

@@ -88,7 +88,7 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // A missing `active` means false if the list comes from the leader, and unknown otherwise. Only the leader sends `match`.
+  // Only the leader sends `match`. If the leader omits `active`, the value is false. If another node does, it is unknown.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

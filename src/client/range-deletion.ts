@@ -38,8 +38,8 @@ export async function deleteRange(
       if (end === undefined) return count;
       rest = { start: end, end: range.end };
     } catch (error) {
-      // If the slice was too large for one transaction, retry with half as many keys. This happens when keys are very long,
-      // or when other programs have added keys to the slice.
+      // This part of the range may be too large for one transaction: its keys are very long, or other programs have added
+      // keys to it. In that case, retry with half as many keys.
       if (!isTooMuch(error) || keysPerSlice === 1) throw count === 0 ? error : incomplete(error, count);
       keysPerSlice = Math.floor(keysPerSlice / 2);
     }

@@ -145,8 +145,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Do not read the key's new value in an `else` branch. The servers do not keep large results for retries, so after a
-    // lost reply the client could not tell whether the write happened.
+    // Keep the result small: do not add an `else` branch that reads the key's new value. The servers keep only small results
+    // for retries. If a large reply were lost, the client could not find out whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -187,7 +187,10 @@ export function exactText(value: Bytes): string {
   throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
 }
 
-/** The step between jitter factors. Adding it modulo 1 spreads them evenly over 0 to 1: 0.62, 0.24, 0.85, 0.47, ... */
+/**
+ * A retry waits for a fraction of the maximum pause. Each retry adds this number to the fraction, modulo 1. That spreads the
+ * fractions evenly: 0.62, 0.24, 0.85, 0.47, ...
+ */
 const goldenRatio = 0.618034;
 
 /** Hashes a string to a number from 0 to 1. */

@@ -5,7 +5,7 @@ import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
 import { withRemainingTime } from "./remaining-time.ts";
 
-/** A key with its value and metadata. It is cheap to keep: it never pins a receive buffer much larger than itself. */
+/** A key with its value and metadata. It is cheap to keep: it never holds a much larger receive buffer in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */

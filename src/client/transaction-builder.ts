@@ -83,7 +83,7 @@ export class ConditionalTransaction {
 
   /**
    * Adds the operations that run when all conditions are true. They run in order, and each one sees the effects of the
-   * earlier ones. There may be none.
+   * earlier ones. The list of operations may be empty.
    */
   // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
   then<Then extends Operations>(...operations: Then): CompleteTransaction<Then> {

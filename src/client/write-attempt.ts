@@ -18,7 +18,7 @@ export interface Write extends Linked<Write> {
   readonly deadlineMs: number;
   /** Decodes the result of the write from the answer of the servers. */
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
-  /** Resolves the caller's promise with the result of `read`. A delete of a missing key resolves with false instead. */
+  /** Resolves the caller's promise with the decoded result of the write. For a delete of a missing key, that is false. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: KVError) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
@@ -94,8 +94,8 @@ export class Attempt implements PendingCall {
   }
 
   /**
-   * True if the write has left the queue or moved to a new session. The connection then drops this attempt if it is still
-   * unsent. Sending it could apply a cancelled write, or apply one write twice.
+   * True if the write has left the queue or moved to a new session. The connection must then not send this attempt.
+   * Otherwise the servers could apply a cancelled write, or apply one write twice.
    */
   get isWithdrawn(): boolean {
     return !this.asked.isListed || this.asked.session !== this.session;

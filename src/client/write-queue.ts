@@ -18,7 +18,7 @@ import { failureOf, KVError } from "./kv-error.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
 
-/** A reading of the cluster's lease clock (`timeMs`), and the client's monotonic time at that moment (`atMs`). */
+/** The cluster's clock for leases showed `timeMs` when the client's monotonic clock showed `atMs`. */
 interface LeaseTimeReading {
   readonly timeMs: number;
   readonly atMs: number;
@@ -62,16 +62,19 @@ export class WriteQueue {
   /** The session that new writes join. Undefined if the next write must open a new one. */
   #session: Session | undefined;
   #round = 1;
-  /** The time on the lease clock in the leader's last `ErrSessionEnded` reply. `#bornMs` uses it for the next session. */
+  /**
+   * When the leader replies `ErrSessionEnded`, it includes the time of the cluster's lease clock. The client keeps that time
+   * here, and computes the start time of its next session from it.
+   */
   #leaderTime: LeaseTimeReading | undefined;
-  /** The latest lease clock time that a server reported. The client estimates a new session's start time from it. */
+  /** The cluster's time (lease clock), as a server last reported it. Used to estimate the start time of a new session. */
   #newestTime: LeaseTimeReading | undefined;
   /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
-   * How many writes may be in flight now. Drops to 1 when a write is refused permanently, and grows by 1 with each answer.
-   * Each such refusal makes the queue resend all later writes. Without the drop, a series of refusals would be costly.
+   * How many writes may be in flight now. When a server refuses a write permanently, the queue must resend all later writes.
+   * To keep a series of refusals cheap, this limit then drops to 1. Each answer raises it by 1.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;
@@ -169,8 +172,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the start time for a new session: an estimate of the cluster's lease clock. Prefers the time in the leader's
-   * `ErrSessionEnded` reply, then the time in the handshake with `end`, and then the last known time.
+   * Estimates the cluster's time (its lease clock), as the start time of a new session. Uses the first source that exists:
+   * the leader's `ErrSessionEnded` reply, the handshake with the server `end`, or the last known time.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -270,8 +273,8 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The session could not open, because the client misjudged the lease clock when it chose the session's start time. Get
-    // the time anew: from the refusal or, if the refusal has none, from the handshake of a new connection.
+    // The leader refused to open the session, because the client's estimate of the cluster's lease clock was wrong. Forget
+    // that estimate. If the refusal does not contain the current time, reconnect: the handshake contains it.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -286,9 +289,9 @@ export class WriteQueue {
       if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
-    // The outcome of the write is unknown. This server refused it, but an earlier attempt may have reached the log, for
-    // example on a server with higher limits. Fail the write, and all other writes of the session that may have been
-    // applied.
+    // This server refused the write, but an earlier attempt may have reached the log, for example on a server with higher
+    // limits. So fail the write with the outcome `unknown`. Do the same for each other write of this session that may have
+    // been applied.
     giveUp(write, failure.code, failure.text);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;
@@ -299,13 +302,14 @@ export class WriteQueue {
   }
 
   /**
-   * Moves the writes of `session` with `sequence >= from` to a new session, in order. Drops those whose promise is already
-   * rejected. Requires that the servers have not applied these writes in the old session, and never will.
+   * Moves the writes of `session` with `sequence >= from` to a new session, in order. Drops a write if its promise is
+   * already rejected. Call this only if the servers have not applied these writes in the old session, and never will.
    */
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // The moved writes must be sent again. So rewind `#unsent` to the first of them, unless it is already further back.
+    // The writes that move to the new session must be sent again. `#unsent` points to the next write to send. Set it to the
+    // first moved write, unless it already points to an earlier write.
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;
@@ -326,8 +330,8 @@ export class WriteQueue {
   }
 
   /**
-   * Empties the queue if it holds only abandoned writes: those already rejected with the outcome `unknown`. Such writes are
-   * retried only to unblock later writes. The next write opens a new session.
+   * An abandoned write was already rejected with the outcome `unknown`. The queue retries it only because later writes wait
+   * for it. So if all queued writes are abandoned, this method drops them. The next write then opens a new session.
    */
   #dropAbandoned(): void {
     if (this.#queue.first?.isAbandoned !== true) return;

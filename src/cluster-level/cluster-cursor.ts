@@ -67,7 +67,10 @@ export class RangeCursor {
     return taken;
   }
 
-  /** Moves to `key`, or if it does not exist, to the next key in scan order. A key outside the range exhausts the cursor. */
+  /**
+   * Moves to `key`, or to the next key in scan order if `key` does not exist. If `key` is outside the range, the cursor
+   * returns no rows until the next seek.
+   */
   seek(key: Bytes): void {
     const { range, reverse } = this.#options;
     this.endScan();

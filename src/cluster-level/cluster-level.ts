@@ -199,8 +199,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   }
 
   /**
-   * Calls `send` to write, after all earlier reads have settled. Copy keys and values before calling this method, because
-   * the user may modify their buffers during the wait.
+   * Waits until all earlier reads have ended, and then calls `send`, which does the write. The user may change their buffers
+   * during the wait, so copy keys and values before you call this method.
    */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);

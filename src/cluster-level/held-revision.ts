@@ -7,12 +7,12 @@ import type { Clock, Timer } from "../env/clock.ts";
  * 60 s, or 30 s if the leader changes.
  */
 const renewalMs = 10_000;
-/** The dummy reads stop after this many ms, in case the program forgets to close an iterator or snapshot. */
+/** The client stops protecting a revision from compaction after this many ms, in case the program never releases it. */
 const heldMsMax = 600_000;
 
 /**
- * Fetches the cluster's current revision for a snapshot or an iterator. Then reads at that revision periodically, so that
- * the servers do not compact it. Stops when `release` is called, or after `heldMsMax`.
+ * Keeps the cluster's current revision readable for a snapshot or an iterator. The servers keep a revision that is in use,
+ * so this class reads at that revision periodically. It stops on `release`, or after `heldMsMax`.
  */
 export class HeldRevision {
   /** The cluster's revision, fetched by the constructor. Rejects with a KVError when the cluster does not answer. */

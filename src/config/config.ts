@@ -135,7 +135,7 @@ export interface Limits {
   readonly segmentBytes: number;
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /** Log compaction keeps at least the newest `logTailEntries` entries or this many bytes of the log, whichever is less. */
+  /** Limits `logTailEntries`: log compaction may keep fewer entries if the kept ones take at least this many bytes. */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;

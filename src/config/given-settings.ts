@@ -49,7 +49,7 @@ export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
-  /** Every variable name that `find` has looked up, set or not. `unknown` uses them as the list of valid names. */
+  /** The valid names of environment variables: all names that `find()` has looked up, even if the variable is not set. */
   readonly #known = new Set<string>();
   readonly #used = new Map<string, UsedSetting>();
 
@@ -104,8 +104,8 @@ export class GivenSettings {
   }
 
   /**
-   * Returns the KVRAFT_* variables that match no setting, each with the name that was probably meant (`near`). Call only
-   * after reading the whole configuration: a name counts as valid only once `find` has looked it up.
+   * Returns the KVRAFT_* variables that match no setting. `near` is the name that the user probably meant.
+   * This class learns the valid names from the calls of `find`. So read the whole configuration before you call this.
    */
   unknown(): { readonly name: string; readonly near: string | undefined }[] {
     const known = [...this.#known];

@@ -19,8 +19,7 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // A flag or environment variable gives a number as a string, so convert it. For these two sources, `line` is a name
-    // instead of a line number.
+    // If `line` is a string, the value comes from a flag or an environment variable. Such a value is text, so convert it.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)

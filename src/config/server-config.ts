@@ -116,10 +116,10 @@ function isElsewhere(listen: Address | undefined, own: Address): listen is Addre
 }
 
 /**
- * Reads `peerListen`, the address on which this server listens for peers. Reports an error if `own` then lacks a
- * `peerPort`, because the peers would not know which port to dial.
+ * Reads `peerListen`, the address on which this server listens for peers. `own` is this server's entry in `servers`, or
+ * undefined if the setting `servers` or `me` is invalid.
  *
- * `own` is this server's entry in `servers`. It is undefined if the setting `servers` or `me` is invalid.
+ * Reports an error if `peerListen` is set but `own` has no `peerPort`. The peers would not know which port to dial.
  */
 function readPeerListen(file: Mapping, own: ListedServer | undefined): Address | undefined {
   const listen = readListen(file, "peerListen");
@@ -190,8 +190,8 @@ function readTimings(from: Mapping): Timings | undefined {
 }
 
 /**
- * Records an error unless the duration `value` (setting `key`) exceeds `bound` (setting `boundKey`) by at least `margin`.
- * The error cites the line that sets `key`, or the line of `boundKey` if `key` has its default.
+ * Compares two durations, and records an error if `value < bound + margin`. `key` and `boundKey` are the names of the two
+ * settings. The error points to the line of `key`. If `key` is not set, it points to the line of `boundKey`.
  */
 function relate(
   from: Mapping,

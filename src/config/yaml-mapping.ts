@@ -171,8 +171,9 @@ export class Mapping {
   }
 
   /**
-   * Returns the location to cite in an error about `key`: the flag, environment variable or line that sets it. If `key` is
-   * not set, returns this mapping's line or, without a configuration file, the environment variable for `key`.
+   * Returns the place that an error about `key` should name: the flag, environment variable or line that sets `key`.
+   * If `key` is not set, returns the line of this mapping. If there is no configuration file either, returns the name of the
+   * environment variable for `key`.
    */
   lineOf(key: string): Place {
     const path = this.pathOf(key);
@@ -300,8 +301,8 @@ interface Source {
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * Error messages show this instead of a line number: the name of the flag or environment variable that held this YAML, or
-   * `noFile`. Undefined if the YAML came from the configuration file.
+   * Undefined if this YAML comes from the configuration file. Otherwise the name of its flag or environment variable, or
+   * `noFile`. Error messages then show the name instead of a line number.
    */
   readonly place: Place | undefined;
   /**

@@ -9,7 +9,8 @@ const mode = 0o600;
 
 /**
  * Returns a function that appends to the file `path`. Creates a missing file with mode 0600. Each append reopens the file,
- * so log rotation is safe. If the file is not writable, throws INVALID_ARGUMENT with the advice to correct `setting`.
+ * so log rotation is safe.
+ * Throws INVALID_ARGUMENT if the file is not writable. The message names `setting`, the setting that `path` comes from.
  */
 export function appendTo(path: string, setting: string): Append {
   try {

@@ -18,8 +18,8 @@ export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before
-    // syncing. Exception: if `path` existed, tolerate an unreadable parent, which probably belongs to another user.
+    // If `path` already existed, its creator may have crashed before syncing the parent folder. So sync the parent anyway.
+    // Skip the sync only if `path` existed and the parent is unreadable: that parent probably belongs to another user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -165,8 +165,8 @@ class BunFile implements DiskFile {
   beginSync(done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#writesUnderWay++;
-    // The kernel reports a writeback error only once per descriptor. `sync()` uses `#descriptor`, so prefer `#durable`
-    // here. Otherwise this call could consume an error, and a concurrent `sync()` would wrongly succeed.
+    // The kernel reports a write error only once per file descriptor. If this call got the error on `#descriptor`, a
+    // concurrent `sync()` would miss it and wrongly succeed. So use the file's second descriptor, `#durable`, if it has one.
     fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
       this.#writeEnded();
       done(error ? failure("sync", this.#path, error) : undefined);
@@ -198,8 +198,8 @@ class BunFile implements DiskFile {
   }
 
   /**
-   * Called when an asynchronous write or sync finishes. Performs a deferred `close` once none is in flight. If the file were
-   * closed earlier, the kernel could reuse its descriptor number, and a pending write would go to the wrong file.
+   * Called when an asynchronous write or sync ends. If it was the last one and `close` was called, closes the file now.
+   * Closing earlier is unsafe: the kernel could reuse the descriptor, and a pending write would go to the wrong file.
    */
   #writeEnded(): void {
     this.#writesUnderWay--;

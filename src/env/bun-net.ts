@@ -73,11 +73,11 @@ function rawSocketOf(
 }
 
 /**
- * Returns an error code if this machine has no route to `address`, otherwise undefined. Bun reports a missing TCP route as
- * ECONNREFUSED, so this function connects a UDP socket instead. That sends nothing, but fails without a route.
+ * Returns an error code if this machine has no route to `address`, otherwise undefined. For TCP, Bun reports a missing route
+ * as ECONNREFUSED. So this function connects a UDP socket, which sends nothing but fails without a route.
  *
- * A dead host on the local network is not detected. This does no harm: the kernel needs three seconds to report such a host,
- * and kvraft's connect timeout is shorter.
+ * The test cannot detect a dead host on the local network, and need not. The kernel reports such a host only after three
+ * seconds, and by then kvraft's TCP connection attempt has timed out.
  *
  * `address` must be an IP address, because Bun would block the event loop to resolve a name.
  */

@@ -107,8 +107,8 @@ export class BunSocket implements Socket {
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const rejectUnauthorized = !context.insecureSkipVerify;
     this.#handshakeEnded = (isComplete, error) => {
-      // Bun reports a wrong host name as a failed handshake, even if verification is off. So without verification, also
-      // accept a "failed" handshake in which the server's certificate has arrived.
+      // If the certificate has the wrong host name, Bun reports a failed handshake, even when verification is off. So when
+      // verification is off, it is enough that the server's certificate has arrived.
       const isAccepted = rejectUnauthorized
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());
@@ -131,7 +131,7 @@ export class BunSocket implements Socket {
         if (problem === undefined) this.#secured(context);
         else rejected(problem);
       };
-      // Reject bad certificates ourselves. With `rejectUnauthorized`, Bun would disconnect before we could send the reason.
+      // With `rejectUnauthorized`, Bun would disconnect before we can send the reason. So we check the certificate above.
       const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
       this.#upgrade(context, rules, { isServer: true, initialData: first });
     };
@@ -205,7 +205,7 @@ export class BunSocket implements Socket {
   }
 
   onClose(error: Error | undefined): void {
-    // Report the close later if there is no handler yet, or if a call such as `write` is still running (no reentrancy).
+    // The handler may not exist yet, and it must not run inside a call such as `write`. In both cases, tell it later.
     if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
     else this.#closed(error);
   }

@@ -45,7 +45,7 @@ const placeCount = 4;
 const endMsMax = 10_000;
 /** The `nice` value of a worker. It gives the worker a lower priority than the event loop. */
 const workerNice = 5;
-/** The longest sleep (ms) between two steps of a worker's non-urgent work. Sleeping leaves CPU time for clients. */
+/** After each step of non-urgent work, a worker sleeps for at most this many ms. This leaves CPU time for clients. */
 const restMsMax = 50;
 
 /** How long `wait` sleeps, in ms, when a worker has posted a message but not yet incremented the shared message counter. */
@@ -121,8 +121,8 @@ class BunWorkerThread implements WorkerThread {
     while (!this.#receiveAll()) {
       const restMs = untilMs - performance.now();
       if (restMs <= 0) return;
-      // The worker increments the shared counter just after it posts a message. Until the counter matches `#received`,
-      // waiting on it returns at once. Sleep briefly instead, to avoid a busy loop.
+      // The worker first posts a message, and then increments the shared counter. If this thread received the message
+      // between these steps, a wait on the counter returns at once. Sleep briefly instead, to avoid a busy loop.
       const isBeingCounted = Atomics.load(this.#counters, fromWorkerPlace) !== this.#received;
       if (isBeingCounted) Atomics.wait(this.#counters, endedPlace, 0, countedMs);
       else Atomics.wait(this.#counters, fromWorkerPlace, this.#received, restMs);

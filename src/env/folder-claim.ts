@@ -11,7 +11,7 @@ import { BunDisk } from "./bun-disk.ts";
 import type { DiskLock } from "./disk.ts";
 import { codeOf } from "./error-code.ts";
 
-/** A `BunDisk` whose `lock` takes a second lock on Linux: it binds an abstract socket that is named after the folder. */
+/** A `BunDisk` that locks a folder twice on Linux: with a file lock, and with a socket that is named after the folder. */
 export class ClaimingDisk extends BunDisk {
   override lock(path: string): DiskLock | undefined {
     const lock = super.lock(path);

@@ -1,6 +1,6 @@
 /** A table file that `OpenTables` may close at any time to free a file descriptor. The next read reopens it. */
 export interface Closable {
-  /** A counter value that tells how recently this table was used. `OpenTables` first closes the table with the lowest. */
+  /** A higher number means a more recent use. `OpenTables` closes the least recently used table first. */
   lastUse: number;
   closeFile(): void;
 }

@@ -1,4 +1,4 @@
-/** Hashes and verifies passwords on another thread, which takes tens of ms. `done` is always called asynchronously. */
+/** Hashes and verifies passwords on another thread. Each call takes tens of ms. `done` is always called asynchronously. */
 export interface Passwords {
   /** Calls `done` with a salted hash, or with undefined if there is not enough memory. */
   hash(password: string, done: (hash: string | undefined) => void): void;

@@ -27,7 +27,7 @@ export function processUsage(): ProcessUsage {
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
     memoryBytesMax: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-    // Count the open descriptors. Since Linux 6.2, `stat` gives the count as the size, which is faster than listing them.
+    // Since Linux 6.2, the size of this folder is the number of open descriptors. If it is 0, list the folder (slower).
     descriptors: unlessItFails(() => statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length),
   };
 }

@@ -204,8 +204,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Whether `#partPath` still names the file that this writer created. Until the file is locked, a concurrent backup may
-   * mistake it for an abandoned one and delete it.
+   * Whether this writer's temporary file is still at `#partPath`. Before this writer locks the file, another backup may
+   * think that the file is abandoned, and delete it.
    */
   get #isPartHere(): boolean {
     return isAt(this.#partPath, this.#descriptor!);
@@ -378,7 +378,7 @@ function statusOf(path: string): fs.Stats | undefined {
   }
 }
 
-/** Throws EXISTS if `<partPath>-journal` or `-wal` exists. SQLite would take that file for its own and delete it. */
+/** Throws EXISTS if `<partPath>-journal` or `-wal` exists. SQLite would treat that file as its journal and delete it. */
 function checkNoJournal(partPath: string): void {
   for (const path of [`${partPath}-journal`, `${partPath}-wal`])
     if (statusOf(path) !== undefined) throw isNoPart(path);
@@ -401,8 +401,8 @@ function makePart(path: string): number | undefined {
  * Removes the `.part` file of an interrupted backup. Throws EXISTS if the file is not an unfinished backup, and LOCKED if
  * another process is writing it.
  *
- * Locks the file first, so as not to delete a new `.part` file that another process has just created. If the file is too
- * damaged for SQLite to lock, only empties it. The next attempt can then lock and delete it.
+ * Another process may have just created the file, so this function deletes it only while it holds the file's lock. If SQLite
+ * cannot lock a damaged file, the function empties it. The next attempt can then lock and delete it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -418,7 +418,7 @@ function removeLeftPart(path: string, status: fs.Stats): void {
     // Delete `path` only if it is still the locked file. Another process may have created a new one there.
     else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
-    // Ignore an SQLite or disk error if another process has deleted the file meanwhile. Always rethrow a KvraftError.
+    // If another process has already deleted the file, the work is done. Then ignore all errors except a KvraftError.
     if (isAt(path, descriptor) || error instanceof KvraftError) throw error;
   } finally {
     database?.close(true);

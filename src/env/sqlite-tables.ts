@@ -32,11 +32,11 @@ const builderCacheKib = 512;
 /** A new table file is synced each time it grows by this many bytes. One huge sync could stall the Raft log's writes. */
 const syncEveryBytes = 1024 * 1024;
 /**
- * A thread requests a garbage collection after every this many bytes read from table files. The read buffers lie outside
- * the JavaScript heap, so the collector would otherwise run too late.
+ * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are
+ * outside the JavaScript heap, so the collector would otherwise run too late.
  *
- * The collection is asynchronous, because waiting for it would add 2.5 us to each `get()` of the store. It completes only
- * between turns of the event loop, so a long synchronous loop of reads frees no memory.
+ * The thread does not wait for the collection: that would add 2.5 us to each `get()` of the store. The collection finishes
+ * only between turns of the event loop. So a long synchronous loop of reads frees no memory.
  */
 const collectEveryBytes = 32 * 1024 * 1024;
 let uncollectedBytes = 0;

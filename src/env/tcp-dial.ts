@@ -26,7 +26,10 @@ export interface DialRuntime {
   readonly names: HostNames;
   /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
   adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
-  /** Bun may report a missing route as ECONNREFUSED. Returns the real error code in that case, otherwise undefined. */
+  /**
+   * Bun may report ECONNREFUSED when the network has no route to `address`. This method checks the route. It returns the
+   * real error code if the route is missing, otherwise undefined.
+   */
   noRouteTo?(address: string, port: number): Promise<string | undefined>;
 }
 
@@ -124,7 +127,7 @@ export class TcpDial {
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
-  /** Calls `#failed` in a later turn of the event loop. If `#failed` throws, no `catch` in a caller can hide that bug. */
+  /** Calls `#failed` in a later turn of the event loop, so that a caller's `catch` cannot hide a bug in that callback. */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
       if (this.#isOver) return;

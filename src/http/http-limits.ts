@@ -13,8 +13,8 @@ export const publicBodyBytesMax = 16 * 1024;
 export const bufferedBytesMax = 64 * 1024;
 
 /**
- * The timeout for receiving a request, in ms. It applies to the request line and headers (including any TLS handshake), and
- * then restarts for every `progressBytesMin` bytes of the body.
+ * A client has this many ms to send the request line and the headers, including any TLS handshake. It then has the same time
+ * for every `progressBytesMin` bytes of the body.
  */
 export const receiveMsMax = 10_000;
 /**
@@ -37,11 +37,11 @@ export const stopMsMax = 200;
 export const sweepEveryMs = 1_000;
 
 /**
- * The time budget for HTTP parsing and encoding per event loop turn, in ms. Each of the two queues in `TurnBudget` has its
- * own budget. Further work waits for the next turn.
+ * HTTP parsing and encoding may take this many ms per turn of the event loop. Further work waits for the next turn. Short
+ * tasks and long tasks each have their own budget (see `TurnBudget`).
  */
 export const turnMsMax = 2;
-/** Parsing counts as a short task in `TurnBudget` if the input has at most this many bytes, as typical headers do. */
+/** HTTP input of up to this many bytes, such as typical headers, does not wait behind larger input to be parsed. */
 export const shortStepBytesMax = 2048;
 /** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
 export const jsonPieceLength = 128 * 1024;

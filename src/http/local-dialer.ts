@@ -2,7 +2,7 @@ import type { Clock } from "../env/clock.ts";
 import type { Dialer, Socket, SocketHandler } from "../env/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
-/** The most unread bytes that an in-process socket buffers. This also limits what it delivers per event loop turn. */
+/** An in-process socket buffers at most this many unread bytes. So it delivers at most this many per event loop turn. */
 const windowBytes = 256 * 1024;
 
 /**

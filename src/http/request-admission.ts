@@ -8,7 +8,7 @@ import { bodyShareMax, callMsMax, connectionShares } from "./http-limits.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 
-/** The name of a concurrency limit in `connectionShares`, or "nothing" for work that is not limited. */
+/** A kind of HTTP work. `connectionShares` limits how much of each kind may run at once. "nothing" has no limit. */
 export type Counted = keyof typeof connectionShares | "nothing";
 
 /** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
@@ -59,7 +59,8 @@ export class RequestAdmission {
   }
 
   async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
-    // Limit only password checks, so that a flood of them cannot lock out users who have a token or a certificate.
+    // Only logins with a password count against this limit. So even during a flood of them, users can log in with a token or
+    // a certificate.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));
@@ -81,8 +82,10 @@ export class RequestAdmission {
   }
 
   /**
-   * Counts a request of this `kind` as running, and returns a function to call when it ends. Throws an HttpError if too many
-   * of this kind are running, or if it has a body and the running requests already hold too many body bytes.
+   * Counts a request as running. Returns a function to call when the request ends. Throws an HttpError in two cases:
+   *
+   * - Too many requests of this `kind` are running.
+   * - The request has a body, and the bodies of the running requests already take too much memory.
    */
   reserve(kind: Counted, bodyBytes = 0): () => void {
     const count = this.#underWay.get(kind) ?? 0;

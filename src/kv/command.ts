@@ -106,7 +106,8 @@ export function levelOf(command: Command): number {
  * type of command that this build does not know.
  */
 export function levelOfType(bytes: Bytes): number {
-  // Let a truncated command or an unknown version pass the level check: `decodeCommand` rejects it with a better message.
+  // For a truncated command or an unknown version, return the lowest level. `decodeCommand` rejects such a command later,
+  // with a better error message.
   if (bytes.length <= typeOffset || bytes[0] !== commandVersion) return 1;
   return levelsByNumber[bytes[typeOffset]!]!;
 }
@@ -150,8 +151,8 @@ export function levelCommand(level: number): Bytes {
 }
 
 /**
- * Returns an encoded command that discards the history before `revision`. `timeMs` is the current time on the cluster's
- * lease clock.
+ * Returns an encoded command that discards the history before `revision`. `timeMs` is the current time on the lease clock
+ * (the clock that the cluster uses to expire leases).
  */
 export function compactCommand(revision: number, timeMs: number): Bytes {
   const writer = new ByteWriter(40);
@@ -188,8 +189,8 @@ export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
 }
 
 /**
- * Returns an encoded `ExpireCommand`. `timeMs` is the current time on the cluster's lease clock. `upToMs` is the current
- * time on the cluster's wall clock.
+ * Encodes a command that deletes expired leases and keys. It checks at most `count` of them. `timeMs` is the current time on
+ * the cluster's lease clock, which runs only while a leader works. `upToMs` is the cluster's current wall time.
  */
 export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
   const writer = new ByteWriter(48);

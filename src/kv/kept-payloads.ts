@@ -1,7 +1,7 @@
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
 import { keptPayloadOverheadBytes } from "./state-limits.ts";
 
-/** Tracks one `Result.payload` that a session (`owner`) keeps in order to answer a retry of the command. */
+/** A session (`owner`) keeps the payload of a command's result, to answer a retry. This record tracks one such payload. */
 export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly owner: Owner;
   /** The command's number in its session. */
@@ -11,7 +11,7 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly bytes: number;
 }
 
-/** Creates the list node that tracks one result payload kept for retries. Pass the node to `KeptPayloads.add`. */
+/** A session keeps a result's payload to answer retries. This function creates its list node for `KeptPayloads.add`. */
 export function newPayload<Owner>(
   owner: Owner,
   sequence: number,
@@ -22,8 +22,8 @@ export function newPayload<Owner>(
 }
 
 /**
- * Tracks the size and log order of the result payloads that sessions keep for retries, so that the oldest can be evicted
- * when they take too much memory. The payload bytes themselves stay in the sessions.
+ * Sessions keep the payloads of results, to answer retries. When these payloads take too much memory, the oldest are
+ * dropped. This class tracks their sizes and their order in the log. The bytes themselves stay in the sessions.
  */
 export class KeptPayloads<Owner> {
   readonly #inOrder = new LinkedList<KeptPayload<Owner>>();

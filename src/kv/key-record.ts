@@ -83,14 +83,14 @@ export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) =>
 }
 
 /**
- * A `ByteReader` that removes the lease and expiry fields from a message. While the message is decoded, `decodeLifetime`
- * reports each such field to `cutFrom`. Afterwards, `kept` returns the remaining bytes.
+ * A `ByteReader` that removes the lease and expiry fields from a message. First decode the message with this reader:
+ * `decodeLifetime()` marks those fields. Then call `kept()` to get the message without them.
  */
 class LifetimeCutter extends ByteReader {
   readonly #parts: Bytes[] = [];
   #partStart = 0;
 
-  /** Cuts out the bytes between `start` and the current offset, so that `kept` does not return them. */
+  /** Removes the bytes from `start` to the current read offset. The method `kept` returns the message without them. */
   cutFrom(start: number): void {
     this.#parts.push(this.source.subarray(this.#partStart, start));
     this.#partStart = this.offset;

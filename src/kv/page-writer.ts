@@ -83,8 +83,8 @@ class PageWriter {
   }
 
   /**
-   * Writes this page's rows. Returns the fields in which the request for the next page differs from the current request,
-   * such as the remaining key range. Returns undefined if this is the last page.
+   * Writes this page's rows. If another page follows, returns the request fields that change for it, such as the remaining
+   * key range. Otherwise returns undefined.
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;

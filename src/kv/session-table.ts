@@ -49,8 +49,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * One item for each result payload that this session keeps for retries, oldest first. `SessionTable.#payloads` lists the
-   * same items to limit their memory. Undefined until the first payload, because most sessions have none.
+   * The result payloads that this session keeps for retries, oldest first. Undefined until the first one: most sessions have
+   * none. `SessionTable.#payloads` tracks the payloads of all sessions, to limit their total memory.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -95,13 +95,13 @@ export class SessionTable {
   /** All sessions, the least recently used first. */
   readonly #byActivity = new LinkedList<Place>();
   /**
-   * Sessions whose record in the store must still be written or deleted. If a new session reuses the name of an ended one,
-   * the ended one comes first. So the old record is deleted before the new one is written.
+   * Sessions whose record in the store must still be written or deleted. A new session may reuse the name of an ended
+   * session. The ended session then comes first in this list, so its deletion cannot remove the new record.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
-   * The latest creation time (`bornMs`) of any evicted session. Sessions created at or before it may not open, so that a
-   * late retry cannot reopen an evicted session and apply a command twice.
+   * The latest creation time (`bornMs`) of any evicted session. A session may open only if it was created after this time.
+   * Otherwise a late retry could reopen an evicted session, and its command would be applied twice.
    */
   #bornFloorMs: number;
   readonly #payloads = new KeptPayloads<Session>();
@@ -170,8 +170,8 @@ export class SessionTable {
   }
 
   /**
-   * Drops the stored result payloads of these users' successful commands. A retry then gets ErrResultGone, which means
-   * "succeeded, but the result is lost". Failed commands keep their payloads, which contain no values of keys.
+   * Drops the result data that these users' sessions keep for retries. A retry then gets ErrResultGone: "succeeded, but the
+   * result is lost". The results of failed commands stay, because they reveal no values.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;
@@ -264,8 +264,8 @@ export class SessionTable {
   }
 
   /**
-   * Evicts an unexpired session to make room. Raises `#bornFloorMs`, so that a late retry cannot reopen the session and be
-   * applied twice.
+   * Removes a session before it expires, to make room. From now on, only sessions that began later than this one can open.
+   * Otherwise a late retry could reopen this session, and its command would be applied twice.
    */
   #evict(session: Session): void {
     this.#bornFloorMs = Math.max(this.#bornFloorMs, session.bornMs);
@@ -305,7 +305,7 @@ function resultOf({ status, revision, payload }: KeptResult): Result {
 }
 
 const sessionVersion = 2;
-/** Stored in place of a result's payload size, to mark that the session has dropped the payload. See `encodeSession`. */
+/** If a session has dropped the payload of a result, `encodeSession` writes this number instead of the payload's size. */
 const goneMark = 1;
 
 /**

@@ -26,16 +26,18 @@ export const commandTimeMsMax = 8_640_000_000_000_000;
 /** A session keeps a result's payload only up to this many bytes. If the payload is larger, a retry gets ErrResultGone. */
 export const keptPayloadBytesMax = 1024;
 /**
- * The memory limit for the result payloads that all sessions keep for retries, including `keptPayloadOverheadBytes` for
- * each. Above it, the oldest payloads are dropped.
+ * Sessions keep the payloads of results, to answer retries. If all payloads together take more than this many bytes, the
+ * oldest are dropped. Each payload counts as its size plus `keptPayloadOverheadBytes`.
  */
 export const keptPayloadsBytesMax = 32 * 1024 * 1024;
 /** The estimated bookkeeping memory, in bytes, for each result payload that a session keeps for retries. */
 export const keptPayloadOverheadBytes = 128;
 /**
- * The maximum number of keys that one transaction may visit. A comparison or an operation on one key visits one key. A scan
- * of a range visits each existing key in the range, plus each key there that the same transaction has deleted. Tombstones in
- * the store are not counted, because each replica purges them at a different time.
+ * The maximum number of keys that one transaction may visit.
+ *
+ * - A comparison or an operation on one key counts as 1.
+ * - A range scan counts each existing key in the range, and each key there that this transaction has deleted.
+ * - Tombstones in the store do not count, because each replica removes them at a different time.
  */
 export const visitedKeysMax = 10_000;
 /**

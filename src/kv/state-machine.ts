@@ -84,7 +84,7 @@ export class StateMachine {
 
   /**
    * Reads the state from the store. `applied` is the index of the last log entry that was applied to this state. Throws a
-   * KvraftError: LEVEL if the state has a higher level than `supported`, CORRUPTION or FORMAT if the state is damaged.
+   * KvraftError: LEVEL if the state's feature level is above `supported`, CORRUPTION or FORMAT if the state is damaged.
    */
   constructor(store: Store, applied: number, supported = supportedLevel) {
     this.#state = emptyState(store, supported);
@@ -148,8 +148,8 @@ export class StateMachine {
   }
 
   /**
-   * Returns the revision that was current at `timeMs` on the cluster's lease clock, or a slightly older one. Never returns
-   * less than `compactRevision`.
+   * Returns the revision that was current at `timeMs`, or a slightly older one, but never less than `compactRevision`.
+   * `timeMs` is a time on the lease clock, which all members share (replica/cluster-time.ts).
    */
   revisionAt(timeMs: number): number {
     if (this.#state.events.lastChangeMs <= timeMs) return this.revision;
@@ -176,8 +176,8 @@ export class StateMachine {
   }
 
   /**
-   * The cluster's wall time minus its lease time, in ms. Only the command `clock` changes this offset, so all replicas agree
-   * on it.
+   * The difference between the cluster's two clocks, in ms: wall time minus lease time (see replica/cluster-time.ts).
+   * Only a `clock` command changes it, so all replicas agree on it.
    */
   get wallOffsetMs(): number {
     return this.#state.wallOffsetMs;
@@ -197,7 +197,7 @@ export class StateMachine {
     return this.#state.store.get(configurationKey);
   }
 
-  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see admitted-boots.ts. */
+  /** Maps each node id to the last boot (process start) that a leader has accepted. See admitted-boots.ts. */
   get boots(): ReadonlyMap<string, BootRow> {
     return this.#state.boots;
   }
@@ -528,8 +528,8 @@ export function encodeMeta(meta: Meta): Bytes {
 }
 
 /**
- * Reads the stored `Meta`, or returns that of an empty database. Throws LEVEL if the feature level is above `supported`,
- * without decoding the later fields, whose format may have changed.
+ * Reads the state's metadata from the store. Returns `emptyMeta` if there is none. If the stored feature level is above
+ * `supported`, the rest of the record may have an unknown format, so this function stops and throws LEVEL.
  */
 export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);

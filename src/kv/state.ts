@@ -37,7 +37,7 @@ export interface State {
   clockMs: number;
   /** Add this to `clockMs` to get the cluster's wall time, in ms since 1970. */
   wallOffsetMs: number;
-  /** For each node id, the last start of the node's process (boot) that a leader has accepted: see admitted-boots.ts. */
+  /** Maps each node id to the node's last boot (process start) that a leader has accepted. See admitted-boots.ts. */
   boots: Map<string, BootRow>;
   /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
   bootsChanges: number;
@@ -56,8 +56,8 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Converts a command's timestamp on the lease clock (`timeMs`) to wall time, in ms since 1970. A timestamp before the
- * state's `clockMs` counts as `clockMs`, because the lease clock never goes back.
+ * Converts a command's timestamp (`timeMs`) from the cluster's lease clock to wall time, in ms since 1970. The lease clock
+ * never goes back. So if the state's `clockMs` is later than the timestamp, converts `clockMs` instead.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

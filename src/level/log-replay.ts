@@ -20,12 +20,12 @@ export function appliedOf(store: Store): Applied {
 }
 
 /**
- * `open` and `close` flush the logged writes to table files if the write-ahead log is larger than this. For a smaller
- * log, `open` copies the writes into a new log file, which is faster than starting the worker thread for a flush.
+ * If the write-ahead log is larger than this, `open` and `close` flush its writes to table files. For a smaller log,
+ * starting the flush thread would take too long, so `open` copies the writes into a new log file instead.
  */
 export const smallLogBytesMax = 256 * 1024;
 
-/** A validated write-ahead log: its files, their total size, and the consecutive unflushed writes to replay. */
+/** A validated write-ahead log. `bytes` is the total size of `files`. `writes` are the unflushed writes, without gaps. */
 export interface CheckedLog {
   readonly files: readonly LogFile[];
   readonly bytes: number;

@@ -4,8 +4,8 @@ import { type LogFile, recordsOf } from "./log-record.ts";
 
 export interface LogContent {
   /**
-   * The encoded batch of each write, by sequence number, in no particular order. An empty value means that the log
-   * mentions this sequence number, but the write's own record was not found.
+   * The encoded batch of each write, by sequence number, in no particular order. An empty value means that the write's
+   * record is missing: the log has only a sync marker (an empty record) with this sequence number.
    */
   readonly payloads: Map<number, Bytes>;
   /** Each log record says up to which sequence number the log had been synced. This is the highest of those numbers. */
@@ -15,8 +15,8 @@ export interface LogContent {
 }
 
 /**
- * Reads all writes with sequence numbers above `after`, and does not stop at a gap in the numbers. A write found in two
- * files is returned once: recovery copies the log, and a crash can leave both copies behind. Throws as `recordsOf` does.
+ * Reads all writes with sequence numbers above `after`, even if the numbers have gaps. Throws as `recordsOf` does.
+ * Recovery copies the log, so after a crash a write may be in two files. The result has that write only once.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };

@@ -75,8 +75,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Appends an empty record that says how far the log is synced. Without it, recovery could mistake damage to the last
-   * synced writes for an interrupted append, and silently drop them.
+   * Appends an empty record that says how far the log is synced. Recovery needs it if the last synced writes are damaged.
+   * Without the record, they could look like an append that a crash interrupted, and recovery would silently drop them.
    */
   noteSynced(): void {
     const newest = this.#files.at(-1);

@@ -68,7 +68,7 @@ export class LevelDB {
   readonly #readers = new Set<{ close(): void }>();
   #memtable: Memtable;
   #sequence: number;
-  /** The highest floor that `raiseHistoryFloor` has set since the store was opened. The next flush saves it in MANIFEST. */
+  /** The oldest readable sequence number that `raiseHistoryFloor` last set, or 0. The next flush saves it in MANIFEST. */
   #raisedFloor = 0;
   #stalls = 0;
   #pausedAtBytes = 0;
@@ -226,9 +226,9 @@ export class LevelDB {
   }
 
   /**
-   * Iterates over the retained versions of `key`, newest first, back to the one that was current at `historyFloor`.
-   * Versions after `options.sequence` are skipped. A key outside the `versioned` range has only one version. Consume the
-   * result in a loop, or close it. Throws as `get` does.
+   * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. Ends with the version that
+   * a read at `historyFloor` sees. A key outside the `versioned` range has only one version.
+   * The caller must read the result in a loop, or close it. Throws as `get` does.
    */
   versions(key: Bytes, options?: ReadOptions): KeyVersions {
     this.#checkOpen();
@@ -242,13 +242,13 @@ export class LevelDB {
   }
 
   /**
-   * Sets `key` to `value`. The next read sees the new value. The store copies the key and the value, so the caller may
-   * reuse their memory.
+   * Sets `key` to `value`. The next read sees the new value. The store copies both, so the caller may reuse their memory.
+   * The write is only in memory until the next `seal` or `flush` makes it durable.
    *
-   * The write is only in memory until the next `seal` or `flush` makes it durable. `sequence` is the number of the
-   * write and must not be lower than that of the previous write. Do not call while a snapshot replaces the store's data (see
-   * `Install.finish`). With `autoFlush` the call may wait for the background worker, and throws if the worker has failed.
-   * The write is then in memory, but will not become durable.
+   * - `sequence` is the number of the write. It must not be lower than that of the previous write.
+   * - Do not call while a snapshot replaces the store's data (see `Install.finish`).
+   * - With `autoFlush`, the call may wait for the background worker. If the worker has failed, the call throws, and the
+   *   write stays in memory but never becomes durable.
    */
   put(key: Bytes, value: Bytes, sequence = this.#sequence + 1, lifetime?: Lifetime): void {
     this.#beginWrite(sequence);
@@ -319,12 +319,12 @@ export class LevelDB {
   }
 
   /**
-   * Starts to flush all writes so far in the background, and returns at once. `applied` names the last log entry whose
-   * writes are included, and is stored with them. Once the writes are durable, `this.applied` returns that entry.
+   * Starts a background flush of all writes so far, and returns at once. `applied` is the last log entry that these writes
+   * cover. The flush saves it too. Once the writes are durable, `this.applied` returns that entry.
    *
-   * Requires that `canSeal` is true, that `applied` is not older than in the call before, and that no install is
-   * replacing the content (see `Install.finish`). Throws the worker's error if the worker has failed. Reads still work
-   * after such an error.
+   * `canSeal` must be true, and `applied` must not be older than in the previous call.
+   * Do not call while a snapshot replaces the store's data (see `Install.finish`).
+   * If the background worker has failed, throws its error. Reads still work after such an error.
    */
   seal(applied: Applied): void {
     this.#checkOpen();
@@ -338,8 +338,8 @@ export class LevelDB {
   }
 
   /**
-   * Waits until all sealed writes are durable. Blocks the thread. Throws the worker's error if the worker has failed,
-   * and IO_ERROR if the worker makes no progress for 5 s.
+   * Blocks the thread until all sealed (immutable) memtables are durable. If the worker thread has failed, throws its error.
+   * If the worker makes no progress for 5 s, throws IO_ERROR.
    */
   flushSealed(): void {
     this.#checkOpen();
@@ -347,8 +347,8 @@ export class LevelDB {
   }
 
   /**
-   * Blocks the thread until all earlier writes and `applied` (see `seal`) are durable. Has the same preconditions as `seal`,
-   * except that `canSeal` may be false. Throws the same errors as `seal` and `flushSealed`.
+   * Blocks until all earlier writes are durable. Also stores `applied`, the last log entry that these writes include.
+   * The preconditions of `seal` apply, but `canSeal` may be false. Throws the errors of `seal` and `flushSealed`.
    */
   flush(applied: Applied): void {
     this.#checkWritable();
@@ -391,8 +391,8 @@ export class LevelDB {
   }
 
   /**
-   * Starts reading the flushed state in chunks, for another store to install. Call `close` on the scan to release its
-   * files. Without the option `withHistory`, the scan skips the rows that match `LevelDBOptions.dropped`.
+   * Starts reading the flushed state in chunks, so that another store can install it. Call `close` on the scan to release
+   * its files. The scan includes temporary rows (`LevelDBOptions.dropped`) only with the option `withHistory`.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();
@@ -478,10 +478,10 @@ export class LevelDB {
   }
 
   /**
-   * Closes the store, its iterators and its scans, and releases its snapshots. Without `autoFlush`, writes that are not
-   * durable are lost. With `autoFlush` the store flushes first. If the flush throws, the store is closed all the same.
-   * Calling `close` again does nothing. After `close` another process can open the store. But if the disk hangs and the
-   * worker does not stop, the folder stays locked until this process ends.
+   * Closes the store, its iterators and its scans, and releases its snapshots. A second call does nothing.
+   * With `autoFlush`, the store flushes first, and closes even if the flush throws.
+   * Without `autoFlush`, writes that are not durable are lost.
+   * Unlocks the folder. But if the disk hangs and the worker does not stop, the lock stays until this process ends.
    */
   close(): void {
     if (this.#isClosed) return;
@@ -513,8 +513,8 @@ export class LevelDB {
   }
 
   /**
-   * Called after an install has replaced the whole content. Begins an empty memtable, and continues from the sequence
-   * number of the new state. The old memtable stays in memory while iterators or snapshots use it.
+   * Called after another store's state has replaced this store's content. Begins an empty memtable, and continues from the
+   * new state's sequence number. The old memtable stays in memory while iterators or snapshots use it.
    */
   #followInstall(): void {
     this.#memtable.done();
@@ -572,7 +572,7 @@ export class LevelDB {
     this.#memtable.beginWrite();
   }
 
-  /** Runs after each write with `autoFlush`: seals a full memtable, and pauses the writer if the worker is behind. */
+  /** With `autoFlush`, runs after each write. Starts to flush a full memtable. Pauses the writer if the worker is behind. */
   #endWrite(): void {
     if (this.isFull) {
       if (!this.canSeal) this.#stalls++;

@@ -57,7 +57,7 @@ export interface TableFile {
   readonly checksum: number;
   readonly smallest: Bytes;
   readonly largest: Bytes;
-  /** How many bytes of the file become garbage at which history floor (oldest readable sequence number): run/aging.ts. */
+  /** For each item, a merge can free about `bytes` of this file once the oldest readable sequence number reaches `floor`. */
   readonly aging: readonly AgingBytes[];
   /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
   readonly isPacked?: true;
@@ -73,8 +73,8 @@ export interface RunPart {
 }
 
 /**
- * A sorted run: files with ascending ranges of keys that do not overlap. A run can be empty only during a merge: an
- * output before its first file is written, or an input whose rows have all been merged.
+ * A sorted run: files in key order, whose key ranges do not overlap. A run can be empty only during a merge. The output run
+ * is empty until its first file is written. An input run is empty once all its rows are merged.
  */
 export interface RunState {
   readonly id: number;

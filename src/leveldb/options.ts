@@ -37,8 +37,8 @@ export interface LevelDBOptions {
    */
   readonly memtableBytesMax?: number | undefined;
   /**
-   * Lets a small store save memory: its memtable counts as full at this many bytes, unless a flush is still pending. As the
-   * store grows, the threshold rises to `memtableBytesMax`. Default: `memtableBytesMax`.
+   * The memtable's size limit while the store is small, in bytes. A low limit saves memory. It rises to `memtableBytesMax`
+   * as the store grows. During a flush, the limit is always `memtableBytesMax`. Default: `memtableBytesMax`.
    */
   readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
@@ -64,8 +64,8 @@ export interface LevelDBOptions {
    */
   readonly versioned?: VersionedRange | undefined;
   /**
-   * Rows with this key prefix are temporary: the store may drop such a row once `historyFloor` has passed the row's sequence
-   * number. The prefix must be outside the key range `versioned`. Default: none.
+   * Rows with this key prefix are temporary. The store may drop such a row once it is older than `historyFloor`, the oldest
+   * readable sequence number. The prefix must be outside the key range `versioned`. Default: none.
    */
   readonly dropped?: DroppedRows | undefined;
   /**
@@ -75,9 +75,8 @@ export interface LevelDBOptions {
    */
   readonly autoFlush?: boolean;
   /**
-   * Called by `open` with the sequence number of the store's last durable write. If the caller's write-ahead log does
-   * not continue from there, the callback can throw to abort `open`. It runs after the folder is locked and before
-   * leftover files are removed.
+   * `open` calls this after it locks the folder, and before it removes leftover files. `sequence` is the number of the
+   * store's last durable write. If the caller's write-ahead log does not continue from there, throw to abort `open`.
    */
   readonly checkLog?: (sequence: number) => void;
   /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */
@@ -95,9 +94,9 @@ export interface ReadOptions {
   /** Reads the state of this snapshot instead of the present state. */
   readonly snapshot?: Snapshot;
   /**
-   * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept,
-   * and INVALID_ARGUMENT when no such write exists yet. Past states cover only the `versioned` range: an iterator skips
-   * keys outside that range, and `get` throws COMPACTED for them.
+   * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept, and
+   * INVALID_ARGUMENT when no such write exists yet. The store keeps past states only for the keys in its option `versioned`.
+   * In a past state, an iterator skips all other keys, and `get` throws COMPACTED for them.
    */
   readonly sequence?: number;
   /** Whether blocks that are read from files go into the cache. Default: true for one key, false for an iterator. */

@@ -51,15 +51,16 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
    */
   readonly created: number;
   /**
-   * Number of versions since `created`, including this one. Puts with the same sequence number are one version. 0 for a
-   * tombstone.
+   * The number of versions of the key since `created`, including this one. It is 0 for a tombstone. Several puts with the
+   * same sequence number count as one version.
    */
   readonly count: number;
 }
 
 /**
- * The sequence number at which a key was created (or recreated after a deletion), and its number of versions since. If
- * `isComplete` is false, both numbers are provisional: older memtables or runs may hold earlier puts of the key.
+ * `created` is the sequence number at which a key was created, or created again after a deletion. `count` is the number of
+ * versions since then. If `isComplete` is false, both may be wrong: older memtables or runs may hold earlier puts of the
+ * key.
  */
 export interface Life {
   readonly created: number;
@@ -67,7 +68,7 @@ export interface Life {
   readonly isComplete: boolean;
 }
 
-/** A key's creation and version count, as a reusable object. Scans refill it with `readLife` to avoid allocations. */
+/** Says when a key was created and how many versions it has had. A scan reuses one such object to avoid allocations. */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
 const recordFormat = 1;
@@ -284,15 +285,20 @@ export function copyWithLife(
   return to + end - from;
 }
 
-/** Sets `isComplete` in the encoded record at `offset`: its `count` includes all puts since the key was created. */
+/**
+ * Sets the flag `isComplete` in the encoded record at `offset`. The flag says that the record's `count` includes all puts
+ * since the key was created.
+ */
 export function completeInPlace(bytes: Bytes, offset: number): void {
   bytes[offset + 1]! |= completeFlag;
 }
 
 /**
- * Combines a key's metadata from two layers (memtables or runs): takes `created` from `older`, and adds up the counts.
- * Ignores `older` if `newer` already counts all puts (`isComplete`). If `older` is missing or a tombstone, returns the
- * values of `newer`, marked as complete.
+ * Combines the metadata that a newer and an older memtable or run have for the same key:
+ *
+ * - If `newer` already counts all puts (`isComplete`), returns `newer`.
+ * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.
+ * - Otherwise takes `created` from `older`, and adds up the counts.
  */
 export function foldLife(
   newer: Life,

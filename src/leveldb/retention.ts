@@ -13,13 +13,13 @@ export interface VersionedRange {
   readonly end?: Bytes | undefined;
 }
 
-/** Selects rows by the first byte of their key. Merges drop these rows once they are older than the history floor. */
+/** Merges drop a row if its key begins with the byte `prefix` and it is older than the oldest readable sequence number. */
 export interface DroppedRows {
   readonly prefix: number;
 }
 
 export interface Retention {
-  /** The store keeps old versions of these keys. They can be read at any sequence number at or above the history floor. */
+  /** The store keeps old versions of these keys. A read can use any sequence number from the store's `historyFloor` on. */
   readonly versioned?: VersionedRange | undefined;
   readonly dropped?: DroppedRows | undefined;
 }
@@ -51,8 +51,8 @@ function isBefore(bytes: Bytes, keyStart: number, keyEnd: number, other: Bytes):
 }
 
 /**
- * Checks that the store can be read at `sequence`. Throws INVALID_ARGUMENT if it is above `present`, the newest sequence
- * number. Throws COMPACTED if it is a past one below `floor`, the oldest that is kept.
+ * Checks that the store can be read at `sequence`. The newest sequence number, `present`, is always readable. Throws
+ * INVALID_ARGUMENT for a higher one. Throws COMPACTED for an older one below `floor`, where the kept history begins.
  */
 export function checkReadable(sequence: number, floor: number, present: number): void {
   if (sequence > present)

@@ -17,11 +17,11 @@ export class Ballot {
 }
 
 /**
- * Breaks the tie between two pre-candidates whose logs end with the same entry: returns true if `own` has the higher id.
- * `own` then refuses its pre-vote to `other`. Returns false if the logs end differently.
+ * Avoids a split vote between two pre-candidates. Returns true if their logs end with the same entry and `own` has the
+ * higher id. `own` then refuses its pre-vote to `other`.
  *
- * This avoids a split vote when several followers campaign at once. The caller uses this tie-break only just after starting
- * its pre-vote. Otherwise a node with a high id that cannot win would block the other pre-candidates forever.
+ * A node uses this rule only for a short time after it starts its pre-vote. Otherwise a node that has a high id but cannot
+ * win would block the other pre-candidates forever.
  */
 export function hasPriority(
   own: Pick<RequestVote, "from" | "last">,

@@ -62,8 +62,8 @@ export class Configurations {
   }
 
   /**
-   * Adopts the `configuration` of an installed snapshot that ends at `index`. Configurations after `index` are kept only if
-   * `logGoesOn`, which means that the snapshot did not discard the log.
+   * Adopts the `configuration` of an installed snapshot that ends at `index`. If the node has kept its log (`logGoesOn`),
+   * the configurations after `index` stay. Otherwise they are dropped.
    */
   installSnapshot(index: Index, configuration: Configuration, logGoesOn: boolean): void {
     const later = logGoesOn ? this.#stack.filter((logged) => logged.index > index) : [];

@@ -62,7 +62,8 @@ export class Follower {
    * node needs the snapshot.
    */
   installSnapshot({ start, term }: InstallSnapshot): Answer | undefined {
-    // Committing up to `start` is safe, because the leader compacts only committed entries out of its log.
+    // The leader has removed the entries up to `start` from its log. It removes only committed entries, so this node may
+    // commit them if its own log has `start`.
     if (this.#log.has(start)) this.#log.commitTo(start.index);
     const index = this.#log.commit;
     return index < start.index ? undefined : acceptance(index, term);

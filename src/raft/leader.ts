@@ -55,7 +55,7 @@ export class Leader {
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
-  /** Create the leader before appending the new term's no-op entry: the term's first index is set to `log.lastIndex + 1`. */
+  /** Call before the new term's no-op entry is appended. The constructor takes the next log index as the term's first. */
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#firstIndex = options.log.lastIndex + 1;
@@ -123,8 +123,8 @@ export class Leader {
   /**
    * Sends all pending messages: new entries, heartbeats that confirm reads, and the TimeoutNow of a leadership transfer.
    *
-   * `isWriting` is true while the leader's own log write is in flight. During that time, a follower with unacknowledged
-   * entries is sent no new ones, so that new entries are batched into fewer messages.
+   * While the leader writes its own log (`isWriting`), it sends new entries only to followers with no entries in flight. The
+   * other followers get them later, in fewer and larger messages.
    */
   flush(isWriting: boolean): void {
     for (const [id, progress] of this.#progress)
@@ -164,8 +164,10 @@ export class Leader {
   }
 
   /**
-   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out. If reads still wait for a
-   * quorum to answer a heartbeat, also sends that heartbeat to the followers that were skipped at first.
+   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out.
+   *
+   * To confirm reads, the leader may first send a heartbeat to only some followers. If the reads still wait for a quorum,
+   * this method sends the heartbeat to the other followers.
    */
   tick(): void {
     if (this.#reads.isUnderWay)
@@ -228,8 +230,8 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Never send a `commit` above `match`: the follower could conclude that its disk has lost entries.
-    // Send 0 until an entry of this term is committed, which proves that a quorum shares this leader's log.
+    // Never send a `commit` above `match`. A follower with a shorter log would think that its disk has lost entries.
+    // Send 0 until an entry of this term is committed. Only then is it certain that a quorum shares this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;
@@ -246,7 +248,8 @@ export class Leader {
     }
     if (progress.state === "probe") {
       if (progress.isPaused) return;
-      // Attach entries to a probe unless it is a retry. If the follower accepts the probe, this saves a round trip.
+      // A probe tests whether the follower's log matches ours. Send entries with it, unless it is a retry. If the logs
+      // match, this saves a round trip.
       this.#send(to, progress.next, !progress.isRetry && progress.next <= log.lastIndex);
       progress.isPaused = true;
       return;

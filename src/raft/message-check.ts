@@ -18,13 +18,13 @@ export interface Receiver {
   readonly log: RaftLog;
   /** The last index that this node has accepted from the leader of `term`. 0 if it has accepted nothing. */
   readonly acceptedIndex: Index;
-  /** The latest `Heartbeat.context` that this node has sent as the leader, or 0 if it does not lead. */
+  /** The number of this leader's latest heartbeat round for reads (`Heartbeat.context`). 0 if this node does not lead. */
   readonly readContext: number;
 }
 
 /**
- * Part of an error message: advice to the operator when two servers have committed different entries. That can happen only
- * if a data folder has lost acknowledged entries, and no member detected the loss.
+ * The advice in the error message when two servers have committed different entries at the same index. This happens only if
+ * a data folder has lost acknowledged entries, and no member has noticed the loss.
  */
 const twoHistories =
   "then the cluster has two histories, each with writes that the other one lacks: stop all servers, keep every folder, " +

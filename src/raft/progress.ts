@@ -16,7 +16,7 @@ export class Progress {
   match: Index = 0;
   next: Index;
   state: "probe" | "replicate" | "snapshot" = "probe";
-  /** True while the leader sends this follower no probe or snapshot offer. A reply or the retry timer clears it. */
+  /** If true, the leader waits for a reply or a timeout before it sends this follower the next probe or snapshot offer. */
   isPaused = false;
   /**
    * Whether the next probe (an AppendEntries that searches for where the logs match) is a retry. A retry carries no entries,
@@ -38,8 +38,8 @@ export class Progress {
   sentContext = 0;
   sentCommit: Index = 0;
   /**
-   * Whether this follower gets the next heartbeat that confirms linearizable reads. To save messages, the leader asks only
-   * the followers that replied fastest last time. Each periodic heartbeat resets the flag to true for all followers.
+   * To confirm reads, the leader sends extra heartbeats. This flag asks it to send the next one to this follower. To save
+   * messages, only the fastest followers of the last round have the flag. Each periodic heartbeat sets it for all followers.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */

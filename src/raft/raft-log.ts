@@ -148,8 +148,8 @@ export class RaftLog {
    * Returns the last entry with index <= `id.index` and term <= `id.term`. Example: if this log has the terms 1 1 3 3, and
    * `id` is index 4, term 2, the result is index 2.
    *
-   * `id` is an entry of another node's log. The skipped entries cannot match that log, because terms never decrease. So a
-   * leader backtracks with one round trip per term, not one per entry.
+   * `id` comes from another node's log. In the example, that log has no term above 2 up to index 4, so entries 3 and 4
+   * cannot match it. By skipping such entries, a leader needs one round trip per term, not one per entry.
    */
   lastAgreement(id: EntryId): EntryId {
     let index = Math.min(id.index, this.lastIndex);
@@ -183,8 +183,8 @@ export class RaftLog {
   }
 
   /**
-   * If a snapshot has replaced the log and no disk write has recorded that yet, returns the snapshot's last entry. The
-   * caller must pass it as `start` of the next write. Otherwise returns undefined.
+   * After a snapshot has replaced the log, the log on disk must be reset, too. This method then returns the snapshot's last
+   * entry, once. The caller must pass it as `start` of the next write. All other calls return undefined.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;
@@ -211,8 +211,8 @@ export class RaftLog {
       if (entry.index !== this.#durable + 1 || !this.has(entry)) break;
       this.#durable = entry.index;
     }
-    // Drop entries from memory once they are durable. Keep those queued for the next write: until that write, the disk may
-    // hold outdated entries at their indexes.
+    // Drop durable entries from memory. Keep the entries that wait for the next write, because the disk may still have
+    // outdated entries at the same indexes.
     const kept = Math.min(this.#durable + 1, this.#unwritten);
     if (kept > this.#offset) {
       this.#front.splice(0, kept - this.#offset);

@@ -197,7 +197,7 @@ export class Raft {
     return { ok: true };
   }
 
-  /** Resets the match index of node `id`. Call when its process has exited: it may restart with fewer entries. */
+  /** Resets the match index of node `id`. Call when its process has exited: the next one may find fewer entries on disk. */
   forget(id: NodeId): void {
     this.#leadership?.forget(id);
   }
@@ -230,7 +230,7 @@ export class Raft {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
-      // A reply acknowledges entries that are still in the log: only the leader of a newer term could truncate them.
+      // The term is unchanged, so no newer leader has truncated the log. The acknowledged entries must still be there.
       if (message.kind === "append-entries-reply")
         assert(message.index <= this.#log.durable, "what was accepted is durable when its write is done");
       if (message.to === this.#options.id) this.#dispatch(message);
@@ -504,7 +504,7 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // Ignore a granted pre-vote: it is from an earlier campaign. `#adoptTerm` counts those of the current campaign.
+    // Ignore granted pre-votes of old campaigns. Those of the current campaign have a higher term, and go to `#adoptTerm`.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -556,7 +556,7 @@ export class Raft {
     if (this.#term < termMax) this.#campaign("the leader hands over", true);
   }
 
-  /** Updates the membership after `entries` were appended: rolls back overwritten config entries, applies new ones. */
+  /** Call after appending `entries`. Forgets the configurations that they overwrote, and adopts those that they contain. */
   #adoptConfigurations(entries: readonly Entry[]): void {
     if (entries.length === 0) return;
     this.#configurations.truncate(entries[0]!.index);
@@ -565,7 +565,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Call when the commit index may have moved. A leader steps down once its removal as a voter is committed (paper 6). */
+  /** Call when the commit index may have moved. If the leader's removal as a voter is committed, it steps down (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);

@@ -128,11 +128,11 @@ export interface AppendEntriesReply extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly kind: "heartbeat";
   /**
-   * The commit index or the last index that the follower has acknowledged, whichever is lower. 0 until the leader has
-   * committed an entry in its own term. If the follower's log ends before this index, its disk has lost entries.
+   * The leader's commit index, but at most the last index that this follower has acknowledged. So a follower with a shorter
+   * log has lost entries from its disk. The value is 0 until the leader has committed an entry in its own term.
    */
   readonly commit: Index;
-  /** The number of this heartbeat round, echoed in the reply. Replies from a quorum confirm the round's pending reads. */
+  /** The number of this heartbeat round. Followers send it back. Replies from a quorum confirm the reads of this round. */
   readonly context: number;
   /**
    * The current reading, in ms, of the cluster's lease clock, which runs only while there is a working leader. Raft ignores

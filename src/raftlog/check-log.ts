@@ -1,6 +1,6 @@
 /**
- * The read-only check of a Raft log for `kvraft doctor`. It shares recovery.ts with server startup, so both agree on what
- * is damage. Startup stops at the first damage; this check continues past it.
+ * Checks a Raft log for `kvraft doctor`, and changes nothing. A starting server uses the same rules to detect damage
+ * (recovery.ts). The server stops at the first damage, but this check continues.
  */
 import type { Disk, DiskFile } from "../env/disk.ts";
 import { DecodeError } from "../lib/codec.ts";

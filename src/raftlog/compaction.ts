@@ -7,7 +7,7 @@ import { segmentHeaderBytes } from "./segment.ts";
 export interface Keep {
   /** The last index that compaction may drop. The store has applied the entries up to here and synced their changes. */
   readonly upTo: Index;
-  /** How many of the newest entries to keep, so that a lagging follower needs no snapshot. Capped by `tailBytes`. */
+  /** Keep this many of the newest entries, so that a lagging follower needs no snapshot. `tailBytes` may allow fewer. */
   readonly tailEntries: number;
   /** Compaction may keep fewer than `tailEntries` entries if the kept ones take at least this many bytes on disk. */
   readonly tailBytes: number;

@@ -65,8 +65,8 @@ export class LogMap {
   /**
    * Appends a segment file to the log, and drops the existing entries from `header.firstIndex` on.
    *
-   * The new segment supersedes all batches after `header.afterBatch`. Removes and returns the old segments that hold only
-   * such batches, as `chainOf` in recovery.ts does at startup.
+   * The new segment replaces all batches (log writes) after batch `header.afterBatch`. If an old segment holds only replaced
+   * batches, this method removes it from the log. Returns the removed segments.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;

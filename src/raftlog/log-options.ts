@@ -34,9 +34,10 @@ export interface LogOptions {
    */
   readonly openSegmentsMax: number;
   /**
-   * The number of a batch that is known to have been synced, or 0 to skip the check. Opening fails if the log ends before
-   * this batch: such a log was restored from an old copy, or has lost its newest files. The number is kept outside the log,
-   * in the file `admitted`.
+   * The log must reach the batch (log write) with this number, because that batch was synced. Otherwise opening fails: the
+   * log is an old copy, or has lost its newest files. 0 turns the check off.
+   *
+   * The node keeps this number outside the log, in the file `admitted`.
    */
   readonly batchMin: number;
   /**

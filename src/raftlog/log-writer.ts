@@ -101,7 +101,7 @@ export class LogWriter {
    * Asynchronously writes the batch prepared with `startBatch`. Calls `done` when it is durable or has failed, but never
    * after `close`.
    *
-   * After a snapshot has made the old entries obsolete, `beginning` is "anew". The batch then atomically replaces the log.
+   * If `beginning` is "anew", the batch atomically replaces the whole log. Use this when a snapshot makes the log obsolete.
    */
   append(start: SegmentStart, beginning: Beginning, done: BatchDone): void {
     assert(this.#appender !== undefined && this.#segment !== undefined, "a log begins with a segment");
@@ -117,8 +117,8 @@ export class LogWriter {
   }
 
   /**
-   * Writes the batch prepared with `startBatch` into a new segment file, and blocks until it is durable. The new batch is
-   * numbered `number + 1`. In the log it follows batch `afterBatch`, whose header checksum is `link`.
+   * Creates a segment file with the batch that `startBatch` prepared, and blocks until the file is durable. The batch gets
+   * the number `number + 1`. `afterBatch` and `link` are the number and header checksum of the previous batch in the log.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;

@@ -27,16 +27,16 @@ export interface SavedState {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   /**
-   * Set after a snapshot install, to the last entry that the snapshot covers. The save discards the old log, and starts a
-   * new one with `entries` after `start`. It raises the commit index to at least `start.index`. Term and vote are kept
-   * unless `hardState` changes them.
+   * The last entry of a snapshot that was just installed. If set, `save` discards the old log and writes a new one, in which
+   * `entries` follow `start`. The commit index rises to at least `start.index`. Term and vote stay the same unless
+   * `hardState` changes them.
    */
   readonly start?: EntryId | undefined;
 }
 
 type Done = (error?: Error) => void;
 
-/** A call of `saveRaftState` in progress. A large one is split into batches, each synced before the next is written. */
+/** A `saveRaftState` call in progress. It may need several batches, and syncs each batch before it writes the next. */
 interface Save extends SavedState {
   readonly done: Done;
   /** The batches that are already synced. Each is at `place` on disk, and ends just before `entries[entriesEnd]`. */
@@ -303,8 +303,8 @@ export class Persister implements LogView {
     const replaced = this.#showBatch(this.#writer.begin(start, last.number, last.afterBatch, last.link));
     const records = new RecordReader(payload);
     while (records.next()) this.#map.append(records);
-    // If the copied batch was the only one in its old segment, that file is now obsolete. Delete it, or every restart of an
-    // idle node would leave a file behind.
+    // The last batch is now in a new segment. If its old segment has no other batch, delete that file. Otherwise each
+    // restart of an idle node would leave one more file.
     this.#remove(replaced);
   }
 
@@ -317,8 +317,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. A running save may be overwriting entries of that segment. Then
-   * the segment must stay, or the saved entries would lie before the start of the log.
+   * Returns whether `compact` may drop the oldest segment. If an unfinished `save` is overwriting entries of that segment,
+   * the segment must stay. Otherwise the new entries would lie before the start of the log.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;
@@ -380,7 +380,7 @@ export class Persister implements LogView {
     return end;
   }
 
-  /** Returns the segment header fields to use if the next batch of `save` has to start a new segment file. */
+  /** The next write of `save` may have to start a new segment file. Returns the header fields for that file. */
   #startOf(save: Save): SegmentStart {
     const { entries, written, start } = save;
     if (written === 0 && start !== undefined) return this.#startAfter(start);
@@ -437,8 +437,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Adds a synced batch to the log's in-memory index (`#map`). The caller must add the batch's entries next. Returns the
-   * segments that the batch made obsolete, for the caller to delete.
+   * Records in memory where a synced batch is on disk. The caller must then add the batch's entries to `#map`. Returns the
+   * segments that the batch has replaced. The caller must delete them.
    */
   #showBatch({ segment, begins, offset, limit }: BatchPlace): StoredSegment[] {
     this.#lastBatch = this.#writer.lastBatch;

@@ -30,15 +30,15 @@ import { StoredSegment } from "./stored-segment.ts";
 const chunkBytes = 1024 * 1024;
 
 /**
- * The position of the log's last batch, and the state of the log before that batch. The last batch may never have been
- * synced, so at startup `Persister` copies it into a new segment.
+ * The position of the log's last batch, and the state of the log before that batch. The previous process may have died
+ * before it synced the batch. So at startup, `Persister` copies the batch into a new segment to make it durable.
  */
 export interface LastBatch {
   readonly path: string;
   readonly offset: number;
   readonly payloadBytes: number;
   readonly number: number;
-  /** The sequence number of the preceding batch. May be below `number` - 1, because a new segment can skip numbers. */
+  /** The number of the previous batch. Usually `number - 1`, but a new segment file can skip numbers. */
   readonly afterBatch: number;
   readonly link: number;
   /** The index of the first entry in the batch. If the batch has no entry, the index that the next entry will have. */
@@ -152,8 +152,8 @@ export class LogScan {
   }
 
   /**
-   * Reads the batches of one segment. `next` is the segment after it, or undefined for the last segment. Batches after
-   * `next.header.afterBatch` are superseded by `next`, so they are not read.
+   * Reads the batches of one segment. `next` is the following segment, if any. The log continues in `next` after the batch
+   * number `next.header.afterBatch`, so this method ignores any later batches in `segment`.
    */
   segment(segment: StoredSegment, next: StoredSegment | undefined): void {
     if (this.last === undefined) this.#startFrom(segment.header);
@@ -257,8 +257,8 @@ export class LogScan {
   }
 
   /**
-   * Called when `reader` finds no valid batch at its offset. Returns normally at the clean end of the log, sets `torn` for
-   * an interrupted last write, and throws for damage.
+   * Called when `reader` finds no valid batch at its offset. If the log simply ends there, does nothing. If the last write
+   * was interrupted, sets `torn`. If the log is damaged, throws.
    */
   #checkEnd(
     segment: StoredSegment,

@@ -63,10 +63,10 @@ export class SegmentFiles {
   }
 
   /**
-   * Deletes segment files and syncs the folder. After a crash during the call, any of the files may remain.
+   * Deletes segment files and syncs the folder.
    *
-   * So compaction must pass one file per call, oldest first, or a crash could leave a gap in the log. Segments that a newer
-   * segment has replaced may be passed together.
+   * After a crash during the call, any of the files may remain. That could leave a gap in the log, so compaction must pass
+   * one file per call, oldest first. Replaced segments are no longer part of the log, and may be passed together.
    */
   remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
     for (const path of paths) {

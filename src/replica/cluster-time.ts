@@ -12,13 +12,13 @@ import type { Message, NodeId, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
- * An idle leader writes the cluster's lease clock to the log this often, in ms. After a restart of all nodes the clock
- * resumes from the last value in the log, so this limits how far it falls back.
+ * An idle leader writes the cluster's time to the log at this interval, in ms. If all nodes restart, the clock for leases
+ * jumps back to the last time in the log. This interval limits the jump.
  */
 const clockEntryEveryMs = 60_000;
 /**
- * While leases exist, an idle leader writes the lease clock to the log this often, in ms. After a restart of all nodes the
- * clock resumes from the logged value, so a lease gains at most this much time.
+ * While leases exist, an idle leader writes the time of the lease clock to the log at this interval, in ms. If all nodes
+ * restart, the clock goes back to the last logged time. That extends a lease by at most this interval.
  */
 const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
@@ -40,15 +40,16 @@ export interface ClusterTimeOptions {
   readonly isReady: () => boolean;
   readonly propose: (command: Bytes) => StartResult;
   /**
-   * The election timeout in ms. The cluster's lease clock pauses when the leader has had no replies from a quorum for
-   * this long, or has applied none of its pending entries for this long.
+   * The election timeout, in ms. The leader pauses the clock by which leases expire in two cases:
+   * - No quorum has replied for this long.
+   * - Entries are waiting, but the leader has applied none for this long.
    */
   readonly electionMs: number;
 }
 
 /**
- * The leader keeps this record for each voter in its term. The voter's last reply arrived at `heardAtMs`. `heardAtMs` and
- * `wallAtMs` are on the leader's monotonic clock.
+ * The leader's record of one voter in the current term. `heardAtMs` is when the voter's last reply arrived. `heardAtMs` and
+ * `wallAtMs` use the leader's monotonic clock.
  */
 interface Voter {
   heardAtMs: number;
@@ -76,29 +77,32 @@ export class ClusterTime {
   /** The term in which this node leads and serves requests. 0 while it does not. */
   #servedTerm: Term = 0;
   /**
-   * The reading of the cluster's lease clock, in ms, at the local monotonic time `#atMs`. Valid only on a serving leader.
+   * The time on the cluster's lease clock, in ms, at the local monotonic time `#atMs`. Valid only while this node leads and
+   * serves requests.
    */
   #leaseMs = 0;
   #atMs = 0;
-  /** The lease clock keeps running at least until this monotonic time, in ms. A cached result of `#stopsAtMs`. */
+  /** The cached result of `#stopsAtMs`. The lease clock does not pause before this monotonic time, in ms. */
   #runsUntilMs = 0;
   /**
-   * When `check` last saw progress (monotonic clock, in ms): the applied index had risen above its previous value
-   * `#applied`, or nothing was left to apply. The lease clock pauses after `electionMs` without progress.
+   * The last time (monotonic clock, in ms) at which `check` found newly applied entries, or nothing left to apply. When this
+   * time is `electionMs` old, the clock for leases pauses. `#applied` is the applied index at the last `check`.
    */
   #progressAtMs = 0;
   #applied = 0;
   /**
-   * Heartbeats carry the time of the lease clock. `#toldMs` is the highest such time that this node has sent or received in
-   * the term `#toldTerm`. If this node becomes the leader, it resumes the lease clock from at least that time. `#toldAtMs`
-   * is when it sent or received that heartbeat (monotonic clock). Both times are in ms.
+   * Heartbeats carry the time of the cluster's lease clock. If this node becomes the leader, it continues that clock from
+   * `#toldMs` or later.
+   *
+   * - `#toldMs`: the highest time in a heartbeat that this node has sent or received in the term `#toldTerm`, in ms
+   * - `#toldAtMs`: when this node sent or received that heartbeat, in monotonic ms
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * Whether the leader's next proposal must be a `clock` command, which corrects the cluster's wall time. The wall time
-   * falls behind whenever the lease clock pauses, for example during an election.
+   * Whether the leader must propose a `clock` command before any other command. The cluster's time stops during an election,
+   * for example. Its wall time is then behind the real time, and the `clock` command corrects it.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
@@ -149,8 +153,8 @@ export class ClusterTime {
   }
 
   /**
-   * Sets `timeMs` of an outgoing message: the cluster's lease clock in a heartbeat, and this node's wall clock in a reply
-   * to a heartbeat or to a vote request.
+   * Sets `timeMs` of an outgoing message. A heartbeat carries the time of the cluster's lease clock. A reply to a heartbeat
+   * or to a vote request carries the time of this node's wall clock.
    */
   stamp(message: Message): void {
     if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
@@ -159,15 +163,15 @@ export class ClusterTime {
   }
 
   /**
-   * Records the timestamp of a received Raft message: the lease clock from a leader, or the wall clock from a voter. Also
-   * records when each voter last replied.
+   * Records the time that a received Raft message carries. A leader sends the cluster's clock for leases, and a voter sends
+   * its own wall clock. For a voter's reply, also records when the reply arrived.
    */
   heard(message: Message): void {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;
-    // There is a new leader, so forget the lease clock time from the old one, which may have run ahead in a partition.
-    // Otherwise this node could become leader later, continue from that time, and expire leases too early.
+    // There is a new leader, so forget the time that the old leader sent. In a partition, the old leader's lease clock may
+    // have run ahead. If this node later became leader and continued from that time, leases would expire too early.
     if (raft.leader === from && term > this.#toldTerm) {
       this.#toldTerm = term;
       this.#toldMs = 0;
@@ -184,9 +188,10 @@ export class ClusterTime {
   }
 
   /**
-   * Call before proposing a command. Updates the lease clock, and proposes a `clock` command if the cluster's wall time
-   * needs correcting. Returns false if that proposal fails, or if this node is not a serving leader. The caller must then
-   * not propose its command.
+   * Call before proposing a command, and propose only if the result is true.
+   *
+   * Updates the lease clock. If the cluster's wall time needs a correction, proposes a `clock` command. Returns false if
+   * that proposal fails, or if this node is not a leader that is ready for requests.
    */
   prepare(): boolean {
     this.#follow(this.#options.clock.monotonicMs());
@@ -202,7 +207,7 @@ export class ClusterTime {
     return this.#servedTerm !== 0 && nowMs <= this.#runsUntilMs;
   }
 
-  /** Returns the timestamp for the next command, in ms on the lease clock, and records it as used. Call `prepare` first. */
+  /** Returns and remembers the next command's timestamp, in ms on the clock that expires leases. Call `prepare` first. */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);
     return this.#stampedMs;
@@ -213,14 +218,14 @@ export class ClusterTime {
     return Math.floor(this.#leaseMs);
   }
 
-  /** The wall time at which the next command would be applied, in ms since 1970. Call `prepare` first. */
+  /** The cluster's wall time for the next command, in ms since 1970. Call `prepare` first to update the clock. */
   get preparedWallMs(): number {
     return this.preparedMs + this.#offsetMs;
   }
 
   /**
-   * Called several times a second. The leader notes when it last made progress in applying entries. It also proposes a
-   * `clock` command if the log has been idle for long, or if the cluster's wall time has drifted from the voters' clocks.
+   * Called several times a second. The leader checks that it still applies entries. It also writes the current time to the
+   * log if the log has been idle for long, or if the cluster's wall time differs too much from the voters' clocks.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -229,7 +234,8 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
-    // While the lease clock is paused, an offset is due at every call, and the commands would pile up in the log.
+    // While the lease clock is paused, the cluster's wall time keeps falling behind. Do not correct it yet: every call would
+    // add another `clock` command to the log.
     if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
@@ -239,8 +245,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the lease clock time to send in a heartbeat. Until a new leader serves requests, it repeats the last time that
-   * it knows, because the lease clock must not advance during an election.
+   * Returns the time for a heartbeat, read from the clock by which leases expire. That clock must not advance during an
+   * election. So a new leader repeats the last known time until it begins to serve requests.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -293,8 +299,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the monotonic time, in ms, at which the lease clock will pause unless the leader gets more replies and
-   * applies more entries.
+   * The lease clock pauses if the leader hears from no quorum, or makes no progress in applying entries, for one election
+   * timeout. Returns the monotonic time, in ms, at which that would happen.
    */
   #stopsAtMs(nowMs: number): number {
     return Math.min(this.quorumAtMs(nowMs), this.#progressAtMs) + this.#options.electionMs;
@@ -302,8 +308,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // Update the lease clock before recording this reply. The clock must not count time in which the leader had no quorum,
-    // and once the reply is recorded, that gap can no longer be detected.
+    // The lease clock must not count time in which the leader had no quorum. The leader detects such a gap from the time of
+    // each voter's last reply. So update the clock first, before this reply overwrites that time.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -319,7 +325,7 @@ export class ClusterTime {
     }
   }
 
-  /** Estimates a voter's current wall clock from its last report. Returns undefined if it has sent none in this term. */
+  /** Estimates a voter's wall clock from the time that it last reported. Undefined if this term has no such report. */
   #wallOf(id: NodeId, nowMs: number): number | undefined {
     if (id === this.#options.nodeId) return this.#ownWallMs;
     const voter = this.#heardTerm === this.#servedTerm ? this.#voters.get(id) : undefined;
@@ -327,8 +333,8 @@ export class ClusterTime {
   }
 
   /**
-   * Computes each voter's offset (its wall clock minus the lease clock), and returns the median. Returns the current
-   * `#offsetMs` until a quorum of voters have reported their wall clocks.
+   * Each voter has an offset: its wall clock minus the cluster's lease clock. Returns the median of these offsets. If no
+   * quorum has reported its wall clocks yet, returns the current `#offsetMs`.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

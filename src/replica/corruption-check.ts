@@ -64,7 +64,7 @@ export class CorruptionCheck {
   heard(from: NodeId, reader: ByteReader): void {
     const [index, hash] = [reader.varint(), reader.u32()];
     reader.end();
-    // Ignore non-voters. Their hashes are never compared, and could evict those of voters from `#hashes`.
+    // Only the state hashes of voters are compared. Do not store others: they could push voters' hashes out of `#hashes`.
     if (!isVoter(this.#options.configuration(), from)) return;
     this.#note(index, from, hash);
     this.#compare(index);

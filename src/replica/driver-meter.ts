@@ -14,7 +14,7 @@ export interface TimedWrite {
   committedMs: number;
 }
 
-/** Timestamps are kept for this many recent log writes. That is ample: a leader rarely has more than a few uncommitted. */
+/** The meter keeps timestamps for this many recent log writes. That is enough: usually only a few writes are uncommitted. */
 const timedWritesMax = 1024;
 
 /**
@@ -87,7 +87,7 @@ export class DriverMeter {
     this.#unsynced = undefined;
   }
 
-  /** Called each time before the driver applies entries. Records how long each newly committed log write took to commit. */
+  /** The driver calls this before it applies entries. Records the commit latency of each newly committed log write. */
   applyBegins(): void {
     this.turns++;
     const nowMs = this.#clock.monotonicMs();

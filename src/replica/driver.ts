@@ -61,8 +61,8 @@ export interface DriverOptions {
   readonly compaction: LogCompaction;
   readonly tickMs: number;
   /**
-   * The memtable is flushed after this many bytes of applied entries, even if it is not full. Otherwise commands that
-   * store nothing, such as deletes of missing keys, would grow the log without ever allowing its compaction.
+   * The driver flushes the memtable after this many bytes of applied entries, even if it is not full. The log can be
+   * compacted only after a flush, and some commands never fill the memtable, such as deletes of missing keys.
    */
   readonly unsealedBytesMax: number;
 }
@@ -77,34 +77,34 @@ const applySliceBytesMax = 128 * 1024;
  */
 const applyTurnMs = 4;
 /**
- * Before a memtable flush, changed client sessions are saved to the store. About this many are saved at a time, so that
- * the event loop is not blocked for long.
+ * Before a memtable flush, the driver saves the changed client sessions to the store. It saves about this many at a time, so
+ * that it does not block the event loop for long.
  */
 const saveSliceSessions = 512;
 /**
- * Before a memtable flush, the driver saves all changed client sessions. Meanwhile it applies at most this many bytes of
- * entries at once. Each entry may change another session, so a high limit could keep the saving from finishing.
+ * While the driver saves client sessions for a memtable flush, it applies at most this many bytes of entries at a time. Each
+ * entry may change one more session. With a high limit, sessions could change faster than the driver saves them.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
- * While the store's background work lags (`LevelDB.pressure` above 0), the driver slows down: in each tick, it applies at
- * most (1 - pressure) times this many bytes of entries.
+ * When the store's flushes or merges fall behind, `LevelDB.pressure` rises from 0 towards 1. The driver then applies fewer
+ * entries: at most `(1 - pressure) * pressedTickBytesMax` bytes per tick.
  */
 const pressedTickBytesMax = 512 * 1024;
 /**
- * The store is considered idle if at most `fewEntriesMax` entries were applied in `writeRateTicks` ticks. An idle store
- * merges more files to free disk space.
+ * If the driver applies at most `fewEntriesMax` entries in `writeRateTicks` ticks, the write load is low. The store then
+ * does extra merges to free disk space.
  */
 const writeRateTicks = 200;
 const fewEntriesMax = 200;
 
 /**
- * Runs the Raft core with the disk, the network and the clock. Every event (a tick, a message, a request, a finished
- * write) ends in one `drain` per turn of the event loop. The drain sends messages, starts the next write unless one is
- * under way, applies committed entries, and answers reads.
+ * Connects the Raft core to the disk, the network and the clock. Each event (a tick, a message, a request, a finished write)
+ * schedules `drain`, which runs once per turn of the event loop. `drain` sends messages, starts the next log write if none
+ * is in progress, applies committed entries, and answers reads.
  *
- * So all input of a turn is one batch, and everything that is proposed during a write becomes the next write. Nothing
- * here creates a promise or a closure for each request.
+ * So the driver handles all events of a turn as one batch. Commands that are proposed during a write go into the next write
+ * together. The driver creates no promise or closure per request.
  */
 export class Driver {
   readonly meter: DriverMeter;
@@ -153,8 +153,8 @@ export class Driver {
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * These two fields detect a stalled store. `#hasWaited` is true if committed entries had to wait for the store since the
-   * last tick. `#workerSlices` is the progress counter of the store's background worker at the last tick.
+   * `#hasWaited` is true if committed entries had to wait for the store since the last tick. `#workerSlices` is the store's
+   * progress counter at the last tick. If entries had to wait and the counter has not changed, the store is stalled.
    */
   #hasWaited = false;
   #workerSlices = 0;
@@ -304,8 +304,8 @@ export class Driver {
   }
 
   /**
-   * The last time at which this process is known to have been running (monotonic clock, in ms). Normally that is now. If
-   * the tick timer is overdue, the process may have been suspended, so the time of the last tick is returned.
+   * The last time at which this process was certainly running (monotonic clock, in ms). Normally returns the current time.
+   * If the tick timer is late, the process may have been suspended. In that case, returns the time of the last tick.
    */
   get workedAtMs(): number {
     const { clock, tickMs } = this.#options;
@@ -315,7 +315,7 @@ export class Driver {
 
   /** Flushes the applied state to disk at a clean shutdown, so that the next start need not replay those entries. */
   flushStore(): void {
-    // Skip the flush during a snapshot install. This is safe, because the install replaces the state atomically.
+    // If a snapshot is being installed, skip the flush. This is safe: the snapshot replaces the whole state atomically.
     if (this.#isInstalling) return;
     this.#options.store.flushSealed();
     if (this.#appliedIndex === this.#sealedIndex) return;
@@ -379,7 +379,7 @@ export class Driver {
    * still makes progress is not stalled.
    */
   #checkStore(): void {
-    // Only an attempt to apply entries can reveal a stall. If two ticks run back to back, there was no attempt in between.
+    // If the driver has not tried to apply entries since the last tick, it cannot know whether the store is stalled.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -406,7 +406,7 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Every `writeRateTicks` ticks, tells the store whether the write load is low. If so, it merges more eagerly. */
+  /** Every `writeRateTicks` ticks, tells the store whether the write load is low. At low load, the store merges more. */
   #reportWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
@@ -416,8 +416,8 @@ export class Driver {
   }
 
   /**
-   * Saves the changed client sessions to the store, and then starts a memtable flush. The flush therefore holds all
-   * effects of the applied entries. Saves at most `sessionsMax` sessions: if more remain, returns false without a flush.
+   * Starts a memtable flush. The flush must hold all effects of the applied entries, so first saves the changed client
+   * sessions to the store. Saves at most `sessionsMax` sessions. If more remain, returns false and starts no flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#options.machine.save(sessionsMax)) return false;
@@ -488,12 +488,12 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // The flush can start only when all changed client sessions are saved. Each applied entry may have changed one more
-        // session, so save two more per entry to catch up.
+        // The flush can start only when all changed client sessions are saved. Each applied entry may change another
+        // session. Save two extra sessions per entry, so that the number of unsaved sessions falls.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // Compute `bytesMax` after `#sealStore`, which replaces a full memtable. A full memtable can make `bytesMax` 0.
+      // A full memtable can make `bytesMax` 0. So compute it after `#sealStore`, which replaces that memtable.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);

@@ -5,9 +5,9 @@ import { decodeMembers, type Members } from "./members/members.ts";
 import { commandBytesMax, membersMax } from "./replica-limits.ts";
 
 /**
- * Validates the entries received from a peer before they are appended to the log. Throws a DecodeError for an entry that
- * this node would be unable to apply: once in the log, it would stop the node at every start. `level` is the highest
- * feature level that this node supports.
+ * Checks a peer's entries before they are appended to the log. Throws a DecodeError if this node could not apply one of
+ * them. Such an entry in the log would stop the node at every start.
+ * `level` is the highest feature level that this node supports.
  */
 export function checkEntries(message: Message, level: number): void {
   if (message.kind !== "append-entries") return;

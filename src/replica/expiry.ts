@@ -5,17 +5,20 @@ import type { StateMachine } from "../kv/state-machine.ts";
 import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
 
-/** Without a backlog, one `expire` command processes at most this many leases and keys. That takes about a millisecond. */
+/**
+ * One `expire` command normally processes at most this many leases and keys, which takes about a millisecond. This limit
+ * does not apply if the previous command left expired ones behind.
+ */
 const usualCount = 256;
 /**
- * How many expired leases and keys the leader deletes per ms while it has a backlog. The size of an `expire` command grows
- * with the time since the previous one, so slow commits do not lower this rate.
+ * When expired leases and keys pile up, the leader deletes this many per ms. If commits are slow, it keeps this rate by
+ * deleting more with each `expire` command.
  */
 const backlogCountPerMs = 80;
 /**
- * The leader deletes expired keys faster when it falls behind. If the delay from expiry to deletion has grown by 2 of these
- * steps, the leader keeps 1 full-size `expire` command in flight; at 3 steps it keeps 2, and so on. These commands also slow
- * down the clients' writes.
+ * When the leader falls behind with deleting expired keys, the delay from expiry to deletion grows. The leader then keeps
+ * more full-size `expire` commands in flight: 1 if the delay has grown by `2 * delayStepMs`, 2 at `3 * delayStepMs`, and so
+ * on. These commands also slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /** The most `expire` commands in flight during a backlog. Applying this many full-size commands takes about 250 ms. */
@@ -41,8 +44,8 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * The smallest delay from expiry to deletion since the current backlog began, in ms. The leader speeds up its deletions
-   * only when the delay grows above this baseline. So a large but shrinking backlog does not slow clients down.
+   * When many keys expire at once, the leader deletes them late. This is the smallest delay since it fell behind, in ms. The
+   * leader deletes faster only if the delay grows above this value. So a shrinking backlog does not slow clients down.
    */
   #leastDelayMs = 0;
 
@@ -51,20 +54,20 @@ export class Expiry {
   }
 
   /**
-   * Proposes an `expire` command if one is due and none is pending. Called on each run of the driver, at least once a
-   * tick.
+   * If a lease or key has expired, proposes an `expire` command, unless one is already pending. Called each time the Raft
+   * driver runs, at least once per tick.
    */
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
-    // While the lease clock is paused, `prepare` would propose a command, which triggers this method again. Check
-    // `isRunning` first to avoid that endless loop.
+    // Check `isRunning` before `prepare`, to avoid an endless loop. While the cluster's lease clock is paused, `prepare`
+    // would propose a command. That proposal would make the driver call this method again.
     if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
   }
 
   /**
-   * Proposes an `expire` command if a deadline has passed. Call after `ClusterTime.prepare` and before proposing a
-   * client's command, so that the client sees no expired lease or key (unless there is a backlog).
+   * Proposes an `expire` command if a lease or key has expired. Call after `ClusterTime.prepare` and before proposing a
+   * client's command. That command then sees no expired lease or key, unless the cluster is behind with removing them.
    */
   proposeIfDue(): void {
     const { machine, time } = this.#options;

@@ -14,7 +14,7 @@ export interface FreshnessOptions {
   readonly appliedIndex: () => Index;
   /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
-  /** Returns the last time (monotonic clock, in ms) at which this process was certainly not paused. */
+  /** Returns the current time (monotonic clock, in ms). If the process was just suspended, returns its last tick's time. */
   readonly workedAtMs: () => number;
 }
 
@@ -32,8 +32,8 @@ export class Freshness {
   /** The last moment at which the state is known to have been up to date. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The heartbeat that this node is catching up with. Once the node has applied the log up to `commit`, its data counts as
-   * up to date as of `atMs`. That is when the heartbeat arrived or, if the process was just suspended, when it last ticked.
+   * The commit index and the arrival time of a heartbeat. Once this node has applied the log up to `commit`, the age of its
+   * data is counted from `atMs`. If the process was just suspended, `atMs` is the time of its last tick instead.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -58,19 +58,20 @@ export class Freshness {
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // Skip a heartbeat with `commit` 0, as a new leader sends: it does not show how far behind this node is. The leader
-    // caps `commit` at what this node has acknowledged, so also use `held`, the last committed index on the leader's disk.
+    // A new leader sends heartbeats with `commit` 0. Skip them: they do not show how far behind this node is.
+    // In other heartbeats, `commit` may be too low, because it never exceeds the index that this node has acknowledged. So
+    // also use `held`, the last committed index on the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // If `#next` still holds an earlier heartbeat, keep it: this node will reach that heartbeat's commit index sooner.
+    // This node may still be catching up with an earlier heartbeat (`#next`). Keep that target, because it is nearer.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * The last time at which a quorum confirmed this leader. Right after the process was suspended, the result is at most the
-   * start of the suspension, because replies that are read only now may be old.
+   * The last time at which a quorum confirmed this leader. After a pause of the process, old replies from the sockets look
+   * new. So right after a pause, the result is never later than the start of the pause.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -32,7 +32,7 @@ export class ClusterLevel {
   readonly #options: ClusterLevelOptions;
   /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
-  /** The feature level last reported in the server's log (at first, the level at startup). Avoids duplicate messages. */
+  /** The cluster's feature level at the last check, or at startup. The server logs a message only when the level changes. */
   #told: number;
 
   constructor(options: ClusterLevelOptions) {
@@ -41,8 +41,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The cluster's feature level, including a raise that this leader has proposed but not yet applied. Valid only after the
-   * leader has applied all entries of earlier terms, because they may raise the level, too.
+   * The cluster's feature level. If this leader has proposed a higher level, returns that one, even before it is applied.
+   * Entries of earlier terms may raise the level, too. So the result is valid only after the leader has applied them all.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -90,8 +90,8 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // Flush the new feature level to disk, so that an older kvraft release refuses to start on this folder. The cluster's
-    // initial level needs no flush, because the first log entries record it.
+    // Flush the store, so that an older kvraft release sees the new feature level and refuses to start on this folder.
+    // The cluster's initial level needs no flush, because the first log entries record it.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

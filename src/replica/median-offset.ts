@@ -2,9 +2,9 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns the median of the voters' clock offsets. An offset is a wall clock time minus the lease clock time.
- * `presentMs` is the offset that the cluster uses now. An unknown offset counts as `presentMs`. If there are two middle
- * values, the one nearer to `presentMs` wins.
+ * Returns the median of the voters' offsets. An offset says how far a voter's wall clock is ahead of the cluster's lease
+ * clock. `presentMs` is the offset that the cluster uses now. An unknown offset counts as `presentMs`. If there are two
+ * middle values, returns the one nearer to `presentMs`.
  */
 export function medianOffset(
   configuration: Configuration,

@@ -43,16 +43,16 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The oldest kept revision (`historyFloor`) when the last merge of all store files was scheduled. Another such merge
-   * waits until that revision has risen.
+   * The oldest revision that the store kept when this class last scheduled a merge of all files. It schedules the next such
+   * merge only after the store has discarded more revisions.
    */
   #mergedFloor = 0;
   /**
-   * A scheduled merge waits until the store has flushed up to this log index; undefined if none is scheduled. The
-   * flush saves `historyFloor`, which tells the merge which revisions to drop.
+   * A merge of all files is waiting until the store has flushed up to this log index. Undefined if no merge is waiting. The
+   * flush must come first: it saves `historyFloor`, which tells the merge which old revisions to drop.
    */
   #mergeIndex: number | undefined;
-  /** The earliest time for the next merge of all files (monotonic ms). The longer the last one took, the longer the wait. */
+  /** The next merge of all files must not start before this time (monotonic ms). A longer merge causes a longer pause. */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
@@ -76,7 +76,8 @@ export class Quota {
     if (bytesMax === 0 && !this.isTight) return;
     const { clock, store, log, limits } = this.#options;
     const { usedBytes } = this;
-    // Count the memtables as disk usage, too: they must be flushed to disk before any of their log entries can be deleted.
+    // Count the memtables, too. The node must flush them before it can delete their log entries. So for a while their data
+    // is on disk twice.
     const { memtableBytes, sealedBytes } = store.state;
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
@@ -103,8 +104,8 @@ export class Quota {
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // If more history was discarded since the last full compaction, flush and compact the whole store to free the space.
-    // Automatic compaction only samples the keys, so it can overlook a few large obsolete values.
+    // Discarded revisions use disk space until the store compacts its files. Automatic compaction only samples the keys, so
+    // it can miss a few large old values. So if more revisions were discarded, flush and then compact the whole store.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

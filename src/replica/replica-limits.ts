@@ -9,8 +9,8 @@ export const windowBytesMax = 4 * 1024 * 1024;
  */
 export const commandBytesMax = frameBodyBytesMax - 4096;
 /**
- * How far the start time that a client reports for its session may be ahead of the cluster's lease clock, in ms. It can
- * be ahead because the lease clock pauses while there is no leader, and the client's clock does not.
+ * A client estimates the cluster's lease clock to choose its session's start time. The estimate may be at most this many ms
+ * ahead. It can be ahead because the lease clock stops while there is no leader, but the client's clock keeps running.
  */
 export const bornAheadMsMax = 60_000;
 /**
@@ -25,6 +25,6 @@ export const snapshotPiecesAheadMax = 4;
 
 /** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  // If the operator has raised `memtableBytes` above the default, use the full size from the start, for fewer flushes.
+  // A setting above the default means that the operator wants fewer flushes. Then even a small store uses the full size.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

@@ -45,8 +45,8 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * The memtable is flushed, even if it is not full, once the Raft log has grown by this factor times `memtableBytes`. Only
- * flushed entries can leave the log, so commands that store nothing could otherwise grow the log for ever.
+ * When the Raft log has grown by this many times `memtableBytes`, the node flushes the memtable even if it is not full.
+ * Commands that store nothing never fill the memtable. Without a flush, their entries would stay in the log for ever.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -57,11 +57,11 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. Used for peers whose
-   * current address this node does not know:
+   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. This node needs it
+   * when it does not know the peer's address:
    *
-   * - A leader that is not in this node's list of members yet.
-   * - A member that has moved. Committing the new address may need that member's vote.
+   * - The peer is a leader that is not in this node's list of members yet.
+   * - The peer has moved. The cluster may need the peer's vote before it can commit the new address.
    */
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
@@ -186,7 +186,7 @@ export class Replica {
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
-  /** The leader's `host:port`. If no leader is known: empty, or a voter's address if this node was removed. */
+  /** The leader's `host:port`, or "" if it is unknown. A removed node that knows no leader returns a voter's address. */
   get leaderAddress(): string {
     const { leader } = this.raft;
     if (leader !== undefined || !this.#isRemoved) return this.members.addressOf(leader);
@@ -224,8 +224,8 @@ export class Replica {
    */
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
-    // Forged state hashes could make this node mark its folder as corrupt. Anyone can connect and claim to be a member,
-    // so accept hashes only on connections that this node has dialled.
+    // Members compare hashes of their state. A forged hash could make this node mark its own folder as corrupt. Anyone can
+    // connect and claim to be a member, so accept hashes only on connections that this node has opened.
     if (frame.method === method.stateHash && side === "accepted")
       throw new DecodeError("a hash is believed only where this node has dialled");
     if (!this.boots.isAdmitted(from, bootId)) return;
@@ -377,7 +377,7 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // If `maySend` delays the message for a disk write, `#sendLater` will send it. So report the message as sent.
+        // The message may have to wait for a disk write. Then `#sendLater` sends it afterwards, so report it as sent.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },

@@ -56,8 +56,8 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * Before this node abandons a snapshot's sender for a new leader, it waits at least this many times as long as the sender's
- * slowest answer took. This does not apply if the last request to the sender has failed.
+ * If a snapshot's sender goes silent, this node may switch to a new leader. First it waits at least `slowPieces` times as
+ * long as the sender's slowest answer took. This minimum does not apply if the last request to the sender has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -166,8 +166,8 @@ class Transfer {
   }
 
   /**
-   * Called when the node `from` offers a snapshot during this transfer. Aborts this transfer if its sender is unresponsive
-   * and is not `from`. The next offer can then start a new transfer.
+   * Called when the node `from` offers a snapshot. If this transfer comes from a different node, and that node has stopped
+   * answering, aborts the transfer. The next offer can then start a new one.
    */
   replaceBy(from: NodeId): void {
     const { clock, silentMs } = this.#options;
@@ -270,7 +270,7 @@ class Transfer {
 
   /**
    * Sends a request to the snapshot's sender. Resolves with the decoded reply, or with an error text if the request fails.
-   * A caller that retries passes `isRetried`, and then gets undefined instead of the text when no reply arrives.
+   * If `isRetried` is set and no reply arrives, resolves with undefined, so that the caller can retry.
    */
   async #ask<T>(
     number: number,

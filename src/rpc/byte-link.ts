@@ -134,9 +134,9 @@ export class ByteLink implements SocketHandler {
   /** Bytes of memory that this connection has last reported to `#held`. */
   #countedBytes = 0;
 
-  /** Limits how much input is read in one turn of the event loop. Undefined: everything is read as it arrives. */
+  /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
-  /** The part of an input chunk that the owner has not processed yet. `#turns` has already counted these bytes. */
+  /** The part of an input chunk that the owner has not processed yet. It already counted against the limit in `#turns`. */
   #rest: Bytes = emptyBytes;
   /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
   #unread: Bytes[] = [];
@@ -222,8 +222,7 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Report this connection's memory use now if the socket is blocked. Normally `flush` reports it, but `flush` does
-    // nothing on a blocked socket.
+    // Normally `flush` reports this connection's memory use. On a blocked socket `flush` does nothing, so report it here.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -282,7 +281,7 @@ export class ByteLink implements SocketHandler {
     this.#openRequests++;
   }
 
-  /** Charges `bytes` of memory, used by a pending request, to this connection. Pass a negative number to release them. */
+  /** Adds the `bytes` of a pending request to this connection's memory use. Pass a negative number to release them. */
   hold(bytes: number): void {
     if (this.#state === "gone") return;
     this.#requestBytes += bytes;
@@ -302,7 +301,7 @@ export class ByteLink implements SocketHandler {
     );
   }
 
-  /** Puts this connection under the shared memory limit `held` and, if given, the shared read budget `turns`. */
+  /** Applies limits that connections share: `held` limits their memory, and `turns` their input per event loop turn. */
   countIn(held: HeldBytes, turns?: ReadTurns): void {
     this.#held = held;
     this.#turns = turns;
@@ -315,7 +314,7 @@ export class ByteLink implements SocketHandler {
    *
    * - A reply has arrived (see `heard`).
    * - The socket's full send buffer has room again, so the peer is receiving.
-   * - Any bytes have arrived. This counts only if the peer has dialled the connection.
+   * - Any bytes have arrived. This counts only on an incoming connection.
    */
   takeHeard(): boolean {
     const hasHeard = this.#hasHeard;

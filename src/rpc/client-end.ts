@@ -153,8 +153,8 @@ export class ClientEnd {
   }
 
   /**
-   * True if this `ClientEnd` has never connected, and its last attempt found the port closed or failed a TLS or cluster key
-   * check.
+   * True if this `ClientEnd` has never connected, and its last attempt failed for one of these reasons: a closed port, the
+   * TLS check, or the cluster key check.
    */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
@@ -205,8 +205,8 @@ export class ClientEnd {
   }
 
   /**
-   * Estimates the current time on the cluster's lease clock, in ms: the value from the handshake plus the time since
-   * then. 0 without a connection, or if the server sent no time.
+   * Estimates the time on the clock that the cluster uses to expire leases, in ms. Takes the time from the handshake, and
+   * adds the time that has passed since then. Returns 0 without a connection, or if the server sent no time.
    */
   get serverTimeMs(): number {
     if (this.#connection === undefined || this.#reply === undefined || this.#reply.timeMs === 0) return 0;
@@ -450,10 +450,7 @@ export class ClientEnd {
     }
   };
 
-  /**
-   * Called when an unresponsive connection answers again. Cancels the dial for its replacement, and sends the waiting
-   * calls.
-   */
+  /** Called when a silent connection answers again. Stops opening a new connection, and sends the waiting calls. */
   #answersAgain(connection: Connection<undefined>): void {
     this.#stopDialling();
     this.#sendWaiting(connection);
@@ -514,7 +511,7 @@ export class ClientEnd {
   #dialLater(): void {
     if (this.#closed !== undefined || this.#attempt !== undefined) return;
     const chance = this.#options.keepConnected?.chance;
-    // Without `keepConnected`, redial only to replace an unresponsive connection that has pending calls.
+    // No `chance` means that `keepConnected` is off. Then redial only if calls wait on a connection that does not respond.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
     const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;
     this.#backOffMs = Math.min(this.#backOffMs * 2, backOffMaxMs);

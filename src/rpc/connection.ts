@@ -195,7 +195,7 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   // ---- Pings and pongs, which detect an unresponsive peer ----
 
-  /** Whether the peer is considered unresponsive: `markSilent` was called, and the latest ping is still unanswered. */
+  /** Whether the peer seems unresponsive. True from a call of `markSilent` until the peer answers the latest ping. */
   get isSilent(): boolean {
     return this.#isSilent;
   }
@@ -206,8 +206,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Sends a ping, unless the peer has half-closed the connection and cannot answer, or the socket's send buffer is full.
-   * With a full buffer no ping is needed: the peer proves that it is alive by draining the buffer.
+   * Sends a ping, except in these cases:
+   * - The peer has half-closed the connection, so it cannot answer.
+   * - The socket's send buffer is full. When the peer reads from the socket, that already proves that it is alive.
    */
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
@@ -223,16 +224,16 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
-    // Only a pong for the latest ping clears `#isSilent`. An older pong may have been sent before the peer stopped
-    // responding.
+    // A silent peer counts as alive again only when it answers the latest ping. It may have sent an older pong before it
+    // went silent.
     if (!this.#isSilent || number !== this.#pingNumber) return;
     this.#isSilent = false;
     this.owner.answersAgain?.(this);
   }
 
   /**
-   * Whether to send an unsolicited pong. A peer in the middle of sending a large frame cannot ping, so it needs such pongs
-   * to know that this side is alive.
+   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, it cannot send pings. These
+   * extra pongs tell the peer that this side is alive.
    */
   #isPongDue(arrivingBytes: number): boolean {
     if (!this.#isEstablished || arrivingBytes < unaskedPongBytesMin) return false;
@@ -342,8 +343,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   drained(): void {
-    // No pings were sent while the send buffer was full. If the peer is marked as unresponsive, ping it now: only a pong
-    // clears that mark.
+    // While the send buffer was full, this side could not ping. A peer that is marked as silent keeps that mark until it
+    // answers a ping. So ping it now.
     if (this.#isSilent) this.ping();
   }
 

@@ -77,8 +77,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #isDone = false;
   #helloBytes = emptyBytes;
   /**
-   * The state of the cluster key authentication (key-proof.ts). Undefined until the server's challenge arrives. `proof` is
-   * the HMAC that the server sends afterwards.
+   * The messages with which both sides prove that they know the cluster key (key-proof.ts). Undefined until the server's
+   * challenge arrives. `proof` is the server's HMAC, which arrives later.
    */
   #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 
@@ -210,8 +210,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   }
 
   /**
-   * Fails the dial because authentication failed. The outcome omits the server's reply, which may be forged: it could, for
-   * example, claim that this node was removed from the cluster.
+   * Ends the connection attempt after a failed authentication. Does not pass on the server's reply, because the reply may be
+   * forged. For example, an attacker could claim that this node was removed from the cluster.
    */
   #distrust(text: string): void {
     this.#drop(text);

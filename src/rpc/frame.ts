@@ -260,8 +260,8 @@ const noBytes: Bytes = new Uint8Array(0);
 const growth = 4;
 
 /**
- * Returns the buffer size for a frame of `total` bytes, of which `arrived` have been received. The sizes are `total`,
- * `total` / 4, `total` / 16 and so on, so the copies made while growing add up to at most a third of the frame.
+ * Returns the buffer size for a frame of `total` bytes when `arrived` bytes are here. The buffer grows by a factor of 4 and
+ * ends at exactly `total`. So growing copies at most a third of the frame (1/4 + 1/16 + ...).
  */
 function capacityFor(arrived: number, total: number): number {
   let capacity = total;

@@ -73,5 +73,5 @@ export class HeldBytes {
   }
 }
 
-/** `changed` adds up freed bytes to decide when to collect garbage. It leaves out amounts smaller than this. */
+/** If a connection frees fewer bytes than this at once, they do not count towards the next garbage collection. */
 const countedBytesMin = 4096;

@@ -94,11 +94,11 @@ export interface Hello {
    * parse it before use.
    */
   readonly clientAddress?: string;
-  /** The highest feature level that the sender supports. A server omits level 1, and a client omits levels 1 and 2. */
+  /** The highest feature level that the sender supports. Absent for a server of level 1, or a client of level 1 or 2. */
   readonly level?: number;
   /**
-   * The sender's boot id, and its term and last log index at startup. Undefined for clients, and before the cluster is
-   * formed.
+   * Identifies this start of the sender's process, with the term and the last log index that it found on disk. Undefined for
+   * clients, and before the cluster is formed.
    */
   readonly start?: ProcessStart;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */

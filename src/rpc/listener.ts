@@ -292,8 +292,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Answers a `locate` handshake, in which a joining server asks for this node's peer address, and closes the connection.
-   * The address goes in the reply's `leader` field; empty means "use this port".
+   * A joining server has asked where this node listens for peers. Sends that address in the reply's `leader` field, and
+   * closes the connection. An empty address means "use this port".
    */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;
@@ -326,7 +326,7 @@ export class Listener<Context = unknown> {
     // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
     // reason.
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
-    // The refusal `state` means "not ready", which is normal while a cluster forms. Only the refused member logs it.
+    // The code "state" means "not ready". That is normal while a cluster forms, so only the refused member logs it.
     else if (code !== "state") this.#lines.tell(line, text);
     connection.close(text, "refused");
   }

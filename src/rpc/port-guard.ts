@@ -15,8 +15,8 @@ export interface PortSecurity {
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
-   * This server's `host:port` for peers. A peer that authenticates with a cluster key must have dialled exactly this
-   * address, which prevents relay attacks.
+   * This server's `host:port` for peers. A peer that uses a cluster key must have connected to exactly this address.
+   * Otherwise an attacker at another address could forward the peer's handshake to this server.
    */
   readonly address?: string;
 }
@@ -85,8 +85,8 @@ export class PortGuard<Context> {
   }
 
   /**
-   * Authenticates this server to the peer: queues an HMAC over the handshake, including `helloReply`. Does nothing unless
-   * the peer has already authenticated with a cluster key.
+   * Proves to the peer that this server knows the cluster key: queues an HMAC of the handshake, including `helloReply`. The
+   * peer must first prove that it knows the key. Until then, this method does nothing.
    */
   prove(connection: Connection<Context>, helloReply: Bytes): void {
     const exchange = this.#exchanges.get(connection);

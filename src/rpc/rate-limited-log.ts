@@ -13,8 +13,8 @@ export class RateLimitedLog {
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
   /**
-   * The suppressed log lines, by reason: `line` is the latest one, and `more` counts the others. Lines that were suppressed
-   * because of `rateLimitedLinesMax` share the reason "".
+   * The lines that were not logged, by reason. `line` is the latest one, and `more` counts the others. Once the log has
+   * reached `rateLimitedLinesMax`, lines with a new reason are all counted under "".
    */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 

@@ -3,7 +3,10 @@ import { Queue } from "../lib/queue.ts";
 
 /** A connection whose input waits for a later turn of the event loop. */
 export interface Reader {
-  /** Processes the postponed input. If the read budget runs out, the reader must call `ReadTurns.enqueue` again. */
+  /**
+   * Processes the waiting input. If this turn of the event loop reaches its limit of time or bytes first, the reader must
+   * call `ReadTurns.enqueue` again.
+   */
   readMore(): void;
 }
 
@@ -70,7 +73,7 @@ export class ReadTurns {
     return !isOver;
   }
 
-  /** Whether any connection has input queued for a later turn. If so, new input must queue behind it. */
+  /** Whether any connection has input that waits for a later turn of the event loop. New input must then wait behind it. */
   get hasWaiting(): boolean {
     return this.#queue.length > 0;
   }

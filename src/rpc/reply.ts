@@ -41,7 +41,8 @@ export interface Refusal {
   readonly leader: string;
   readonly text: string;
   /**
-   * Only with ErrSessionEnded: the cluster's lease clock, in ms. The client uses it as the start time of its next session.
+   * Only with ErrSessionEnded: the cluster's lease clock, in ms. This clock runs only while a leader works. The client uses
+   * the value as the start time of its next session.
    */
   readonly timeMs?: number;
   /** Only in the refusal ErrCompacted: the oldest revision that can still be read. */
@@ -69,8 +70,7 @@ export function encodeAnswerHead(body: ByteWriter, status: number, head: AnswerH
   body.varint(head.term);
   body.varint(head.revision);
   const { ageMs, wallMs } = head;
-  // Placeholder for the length of the optional fields, filled in below. They take under 128 bytes, so the varint is one
-  // byte.
+  // Reserve one byte for the length of the optional fields. The length is below 128, so its varint fits into one byte.
   body.u8(0);
   const start = body.length;
   if (ageMs !== undefined) {

@@ -20,15 +20,15 @@ export class Silence {
   }
 
   /**
-   * Returns the number of consecutive checks at which the peer was silent. `hasHeard` says whether the peer has shown a
-   * sign of life since the last check. If this check runs late, it does not increase the number.
+   * Returns how many checks in a row have found the peer silent. Pass true if the peer has shown a sign of life since the
+   * last check. A check that runs late does not raise the count, because this process was probably paused.
    */
   check(hasHeard: boolean): number {
     const nowMs = this.#clock.monotonicMs();
     const isLate = nowMs - this.#checkedAtMs > 2 * this.#everyMs;
     this.#checkedAtMs = nowMs;
     if (hasHeard) this.#misses = 0;
-    // If this check runs late, count no miss. This process was probably paused, and has not yet read what the peer sent.
+    // If this check is late, this process was probably paused and has not read its input yet. Do not blame the peer then.
     else if (!isLate) this.#misses++;
     return this.#misses;
   }

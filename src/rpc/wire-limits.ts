@@ -99,8 +99,8 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * After connections have freed much memory, the garbage collector is run `collections` times, each after a delay of
- * `collectAfterMs`. An immediate run could find the buffers still referenced. One run takes about 1 ms.
+ * When connections have freed much memory, the server runs the garbage collector `collections` times. It waits
+ * `collectAfterMs` before each run, because the buffers may still be referenced at first. One run takes about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;
@@ -142,8 +142,8 @@ export const attemptsMax = 4;
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The maximum backoff before redialling an unreachable peer. A lost connection may be redialled without any backoff, but at
- * most once in this many ms.
+ * The longest pause between two attempts to connect to a peer, in ms. After a lost connection, a node may reconnect without
+ * a pause, but only once in this time.
  */
 export const backOffMaxMs = 1000;
 
@@ -162,8 +162,8 @@ export const deadlineGrainMs = 5;
 // ---- Ping intervals for detecting an unresponsive peer ----
 
 /**
- * An outgoing connection is checked at this interval, and pinged if no reply has arrived since the previous check. After
- * `silentChecks` checks in a row without a reply (400 ms after the first ping), a replacement connection is dialled.
+ * The side that opened a connection checks it at this interval. If no reply has arrived since the last check, it sends a
+ * ping. After `silentChecks` such checks in a row (400 ms after the first ping), it opens a new connection.
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
@@ -176,8 +176,8 @@ export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;
 
 /**
- * A peer cannot ping while it is sending a large frame, so the receiver sends unsolicited pongs to show that it is alive.
- * They begin once `unaskedPongBytesMin` bytes of the frame have arrived, and are at least `unaskedPongEveryMs` apart.
+ * While a peer sends a large frame, it cannot send pings. So the receiver sends pongs without a ping, to show that it is
+ * alive. It starts after `unaskedPongBytesMin` bytes of the frame, and waits at least `unaskedPongEveryMs` between pongs.
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;

@@ -16,8 +16,8 @@ export interface PeerListeners {
 }
 
 /**
- * Tracks the incoming connections from peers, so that this server can send on them. Each peer process opens a `control`
- * connection for urgent messages and a `bulk` one for large messages. If it opens a replacement, the newest one is used.
+ * Tracks the incoming connections from peers, so that this server can send on them. Each peer process opens two kinds:
+ * `control` for urgent messages, and `bulk` for large ones. This server sends on the newest connection of each kind.
  */
 export class AcceptedPeers implements AcceptedConnections {
   readonly #listeners: PeerListeners;
@@ -36,8 +36,8 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Unregisters a closed connection. If this node was sending on it, switches to another open connection with the same peer
-   * process and purpose, if there is one.
+   * Forgets a closed connection. If this node used it for sending, looks for an open connection to use instead. That one
+   * must come from the same peer process, and have the same `purpose` (such as "control" or "bulk").
    */
   gone(connection: Connection<ConnectionInfo>): void {
     const { peer, bootId, purpose } = connection.context ?? {};

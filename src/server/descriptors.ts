@@ -74,8 +74,8 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
 }
 
 /**
- * Returns how many clients may connect, at most `wanted`. `connections` is the limit on all incoming connections. Clients
- * get what remains of it after a reserve for peers and for connections that are still in the handshake.
+ * Returns how many clients may connect. `connections` limits all incoming connections. A part of it is reserved for peers
+ * and for unfinished handshakes. Clients get the rest, but at most `wanted`.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
   return Math.max(0, Math.min(wanted, connections - unknownPeerConnectionsMin - reservedOf(descriptors)));

@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * The serial number of the last Raft log write known to be synced, according to the file `admitted`. A log that lacks
-   * this write has lost data.
+   * The Raft log must reach at least this batch number, or it has lost data. A batch is one write to the log. The file
+   * `admitted` records that this batch was synced.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -134,8 +134,8 @@ class Examination {
   }
 
   /**
-   * Verifies two files: `boots`, which lists this server's starts, and `admitted`, which describes the peers and provides
-   * `#batchMin`. Does nothing if the server is not in a cluster yet, because the files need not exist then.
+   * Checks the file `boots` (the starts of this server) and the file `admitted` (its records about peers). Reads `#batchMin`
+   * from `admitted`. If the server is not in a cluster yet, the files may be missing, so this method does nothing.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -246,9 +246,10 @@ class Examination {
   }
 
   /**
-   * Checks the Raft log against the file `identity`, and reports:
-   * - a log that is missing, or should not exist. An empty log is fine while the cluster is being formed.
-   * - a first log entry with other members than `identity`. This applies only to servers that formed the cluster.
+   * Checks that the Raft log agrees with the file `identity`:
+   * - A server without a cluster must have no log.
+   * - A server that has formed a cluster must have a log. The log's first entry must list the same members as `identity`.
+   * - While a server is still forming the cluster, its log may be missing or empty.
    */
   #checkBeginning(folder: string, identity: FolderIdentity, { log, firstEntry, findings }: LogCheck): void {
     if (identity.state !== "forming" && identity.state !== "formed" && identity.state !== "joined") {
@@ -266,8 +267,9 @@ class Examination {
         this.#find("CORRUPTION", folder, "no log", `the log of a member of cluster ${identity.clusterId}`);
       return;
     }
-    // The log's first entry must list the same members as the identity file. Skip this check if that entry was compacted
-    // away, or if the server joined later: then its identity file lists no members.
+    // The log's first entry must list the same members as the identity file. Skip this check in two cases:
+    // - Compaction has removed that entry.
+    // - The server joined an existing cluster, so its identity file lists no members.
     const firstIndex = identity.origin === undefined ? 1 : restoredEntry.index + 1;
     if (log.firstIndex > firstIndex || identity.state === "joined") return;
     const isForming = identity.state === "forming" && log.lastIndex < firstIndex;
@@ -317,8 +319,8 @@ class Examination {
       );
       return;
     }
-    // Report a log that lacks the store's last applied entry. Skip this if the log is missing, or if damage may have made
-    // the entry unreadable: `checkLog` reports those cases.
+    // The log must contain the last entry that the store has applied. Report nothing here if the log is missing, or if
+    // damage may hide the entry. `checkLog` reports those cases.
     if (this.#log?.log === undefined || term === applied.term) return;
     if (term === undefined && this.#log.findings.length > 0) return;
     const { lastIndex } = this.#log.log;

@@ -71,7 +71,10 @@ export class Formation {
   #waitingFor = "";
   /** The error text of each server that refused the last connection attempt, by its index in the list of servers. */
   readonly #refusedDials = new Map<number, string>();
-  /** Maps an unreachable server's index in the server list to the next time (monotonic ms) to log the connection error. */
+  /**
+   * For each unreachable server: when to log its connection error next, in monotonic ms. The key is the server's index in
+   * the list of servers.
+   */
   readonly #explainAtMs = new Map<number, number>();
 
   constructor(options: FormationOptions) {
@@ -114,8 +117,8 @@ export class Formation {
   }
 
   /**
-   * Checks a request of another server, and stores the proposed cluster if there is one. Returns why the request is not
-   * accepted, or undefined.
+   * Checks another server's request to form a cluster. If the request proposes a cluster id and members, and this server
+   * accepts them, stores them. Returns the reason for a refusal, or undefined.
    */
   #accept(request: FormRequest): string | undefined {
     const disagreement = disagreementWith(this.#options.servers, this.#identity, request);
@@ -225,10 +228,10 @@ export class Formation {
   }
 
   /**
-   * Throws if the remote `server` is forming a cluster whose id this node does not have.
-   *
-   * A node that has no cluster id yet passes the check, unless it is first in the list of servers. The first server creates
-   * the id, so it can lack the id only after losing its data.
+   * Throws if `server` is forming a cluster, and one of these is true:
+   * - This node has a different cluster id.
+   * - This node has no cluster id, and is first in the list of servers. The first server creates the id, so this node must
+   *   have lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;

@@ -57,7 +57,10 @@ export class Gateway {
     return link;
   }
 
-  /** Called after each handshake. For an HTTP client's connection (see `accept`), sets the login and the HTTP metrics. */
+  /**
+   * Called after each handshake. If `accept` made the connection for an HTTP client, gives the connection that client's
+   * login, and counts its requests in the HTTP metrics.
+   */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;
     context!.login = this.#logins.get(link);

@@ -17,8 +17,8 @@ import { encodeRequestHead } from "../rpc/request.ts";
 export interface JoiningOptions {
   readonly env: { readonly clock: Clock; readonly net: SecuredDialer };
   /**
-   * Returns the addresses to send the join request to; at least one on the first call. They are tried in turn until the
-   * leader is found.
+   * Returns the addresses of servers in the cluster. This node sends its join request to one after the other, until it finds
+   * the leader. The first call must return at least one address.
    */
   readonly via: () => readonly Address[];
   /** The id of the cluster to join. If it is undefined, this node joins whichever cluster answers. */
@@ -46,7 +46,7 @@ export class Joining {
   /** The client-facing address of the server to which this node currently sends its join request. */
   #asked: Address;
   #end: ClientEnd;
-  /** True while `#end` asks the contacted server for its peer port. The join request follows after that. */
+  /** True while this node asks a server for its peer port. This node then sends the join request to that port. */
   #isLocating = false;
   /**
    * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
@@ -131,12 +131,15 @@ export class Joining {
     if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
   }
 
-  /** Chooses the server for the next join request: the leader that a redirect has `named`, or else the next known server. */
+  /**
+   * Chooses the server for the next join request. `named` is the leader's address from the last reply. Without that address,
+   * this node tries the next known server.
+   */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // A follower that has taken over the leader's old address may redirect to itself. Then try the next server instead.
+    // A follower may now have the leader's old address, and so redirect to itself. In that case, try the next server.
     const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
@@ -158,8 +161,11 @@ export class Joining {
   }
 
   /**
-   * Opens the connection for the join request. A node with no cluster key or peer certificate connects as a client. Any
-   * other node asks `address` for the peer port, without authentication, and then connects and authenticates there.
+   * Opens the connection for the join request. If this node has neither a cluster key nor a peer certificate, it connects as
+   * a client. Otherwise it takes two steps:
+   *
+   * 1. It asks `address` for the peer port, without authentication.
+   * 2. It connects to that port and authenticates.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

@@ -24,8 +24,8 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
 /** The timeout, in ms, for proposing a new signing key or a reset of authentication. The node then tries again. */
 const proposalMs = 2000;
 /**
- * With authentication enabled, the node flushes the store after users change, but at most once in this many ms. Each flush
- * creates a file, and a script may make many changes in a row.
+ * With authentication enabled, the node flushes the store after users change, so that a restart keeps the change. Each flush
+ * creates a file, so the node waits at least this many ms between two such flushes.
  */
 const flushEveryMs = 1000;
 
@@ -101,9 +101,9 @@ export class NodeUsers {
   }
 
   /**
-   * Flushes the store after permissions have changed, so that a restart does not bring back the old permissions. A restarted
-   * node may be unable to replay its latest log entries until it hears from a leader, but it already serves stale reads and
-   * backups.
+   * Flushes the store after permissions have changed. After a restart, a node may have to wait for a leader before it can
+   * replay its newest log entries. Meanwhile it serves stale reads and backups. Without the flush, it could check them
+   * against the old permissions.
    */
   #flushChanges(revision: number): void {
     const atMs = this.#options.env.clock.monotonicMs();
@@ -137,8 +137,8 @@ export class NodeUsers {
   }
 
   /**
-   * Logs `line` and deletes the file `auth-reset`, which requests a reset of authentication. A failed deletion is harmless:
-   * the replicated state remembers the ids of recent resets, and does not apply them twice.
+   * Logs `line` and deletes the file `auth-reset`. If the deletion fails, the next start may request the same reset of
+   * authentication again. That is harmless: the cluster remembers the ids of recent resets, and applies each only once.
    */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;

@@ -192,9 +192,7 @@ export class Node {
     this.#dirty.flush();
   }
 
-  /**
-   * Returns the callbacks for `Replica`. They must not run until the `Node` constructor has set the fields that they use.
-   */
+  /** Returns the callbacks for `Replica`. They use fields of this `Node`, so they must not run before those are set. */
   #services(): ReplicaServices {
     const heldIndex = () => this.#snapshotRequests.heldIndex;
     return {

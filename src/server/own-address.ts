@@ -56,8 +56,8 @@ export class OwnAddress {
     const { nodeId, join } = this.#options;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // Repeat the join request if this node has joined, but has not received the member list. Just waiting for the list could
-    // take for ever: this node may have been removed meanwhile, or all members may have moved.
+    // If this node has joined but has no member list yet, repeat the join request. Otherwise the list may never come: the
+    // cluster may have removed this node, or all members may have new addresses.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);

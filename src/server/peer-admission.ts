@@ -23,10 +23,10 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * The incoming connections of peers, in groups that each have their own limit. Each group is ordered oldest first.
+   * The incoming connections of peers, in groups, oldest first. Each group has its own limit of connections.
    *
-   * A group has one node id, one kind of connection and one value of `isAdmitted`. A server on a copied data folder has the
-   * real member's id, but is not admitted. So it gets another group, and cannot evict the real member's connections.
+   * The connections of a group have the same node id, kind and `isAdmitted`. A server on a copied data folder has the id of
+   * a real member, but its `isAdmitted` is false. So it is in another group, and cannot evict that member's connections.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

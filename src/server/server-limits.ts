@@ -1,24 +1,24 @@
 /** Limits of a server that cannot be configured. */
 
 /**
- * One peer may have at most this many connections of each kind (control or bulk) to this server. Usually it has one.
- * After a network fault it may have three: one that hangs, one that is closing, and a new one.
+ * A peer opens one connection to this server for control messages, and one for large messages. This is the limit for each
+ * kind. After a network fault there may be three: one that hangs, one that is closing, and a new one.
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * Until a peer's new process has passed the data folder checks (replica/boots/admission.ts), it may open at most this many
- * connections of each kind (control or bulk).
+ * When a peer starts, this server checks that the peer's data folder is not a copy or rolled back. Until the peer passes, it
+ * may have this many connections of each kind: `control` (small messages) and `bulk` (large messages).
  */
 export const unadmittedConnectionsMax = 2;
 /**
- * The limit on incoming connections from peers that are not in this server's list of members. Right after this server has
- * joined, that means all peers. If file descriptors are scarce, the limit can drop to `unknownPeerConnectionsMin`.
+ * This server accepts at most this many connections from peers that are not in its list of members. A server that has just
+ * joined has no list yet, so all peers count. With few file descriptors, the limit can drop to `unknownPeerConnectionsMin`.
  */
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;
 /**
- * At most this many connections with the purpose `form` may be open. Servers open them to form a cluster, and members open
- * them to ask which node is at an address.
+ * The maximum number of open `form` connections. A server opens such a connection to form a new cluster, or to ask which
+ * node is at an address.
  */
 export const formConnectionsMax = 16;
 

@@ -52,14 +52,14 @@ export interface Caller extends Asker {
   unknown(text: string): void;
 }
 
-/** The callbacks for the outcome of a proposed command. Implemented by a single `Caller`, or by a `RenewalBatch`. */
+/** One request (`Caller`) or several lease renewals (`RenewalBatch`) that wait for the outcome of a proposed command. */
 export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
 
 /** Optional details of a refusal, which the client needs for a retry. */
 export interface RefusalFacts {
   /**
-   * The leader's reading of the cluster's lease clock, in ms. The client needs it to open a new session. Set only when the
-   * leader has refused a forwarded request.
+   * The current time on the cluster's clock for leases, in ms. A client needs it as the creation time of a new session. Set
+   * only when the leader has refused a forwarded request.
    */
   readonly leaseMs?: number | undefined;
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */

@@ -144,8 +144,9 @@ export class ClientRequests {
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
     const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
-    // This node's copy of the permissions may be stale, so two cases get only a preliminary check here. The leader checks
-    // the requests that go to it. `Logins` checks `hash-password` once this node is up to date.
+    // This node's copy of the permissions may be stale. So for two kinds of request, check only the login here:
+    // - A request that goes to the leader. The leader checks the permission.
+    // - `hash-password`. `Logins` checks the permission once this node is up to date.
     const isForLeader = !isReady() && type !== "members" && forTheLeader.has(replyTo.method);
     const isCheckedLater = isForLeader || type === "hash-password";
     const problem = isCheckedLater ? gate.earlyRefusalOf(asker, { type }) : gate.refusalOf(asker, { type });
@@ -216,8 +217,8 @@ class ClientRequest implements Caller, ReplyTo {
   readonly login: Login | undefined;
   readonly arrivedMs: number;
   /**
-   * The request's transaction, kept only if the client is too old to decode lease and expiry fields. It is needed to parse
-   * the result and strip those fields.
+   * The request's transaction. Set only for an old client that cannot decode lease and expiry fields. The server needs the
+   * transaction to find those fields in the result and remove them.
    */
   olderTransaction: Transaction | undefined;
   protected readonly options: number;

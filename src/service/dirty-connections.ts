@@ -5,7 +5,7 @@ import type { ConnectionInfo } from "./connection-info.ts";
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
-  /** True between `turnBegins` and `flush`. A reply buffered during that time need not schedule a flush of its own. */
+  /** True from `turnBegins` until `flush`. In that time a flush is already planned, so new replies do not schedule one. */
   #isFlushDue = false;
 
   constructor(schedule: () => void) {

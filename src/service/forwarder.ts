@@ -56,8 +56,8 @@ export class Forwarder {
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
     const call = new CommandCall(this, caller, command);
     this.#send(leader, call);
-    // A negative `offset` means that the call is queued until the leader is connected. Copy a small command out of a large
-    // receive buffer (`chunk`), so that the queued call does not keep the whole buffer alive.
+    // If `offset` is negative, the call still waits for a connection to the leader. Meanwhile `command` would keep the whole
+    // receive buffer (`chunk`) in memory. So copy the command if it is much smaller than the buffer.
     if (call.offset < 0) call.bytes = ownedBytes(command, chunk);
   }
 
@@ -236,7 +236,7 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
     // Pass a permanent refusal on to the client. Report any other failure as ErrWrongLeader, so that the client retries.
-    // NoKeyValue is worth a retry: this leader's software is too old to decode the read, but the next leader's may not be.
+    // NoKeyValue means that this leader is too old to decode the read. That is not permanent: the next leader may be newer.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

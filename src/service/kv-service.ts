@@ -54,12 +54,13 @@ interface Behind {
 }
 
 /**
- * Answers the requests of clients that read, write or watch keys, independently of the network protocol.
+ * Answers the requests of clients that read, write or watch keys. Does not depend on the network protocol.
  *
- * The leader proposes commands, and answers reads after a quorum has confirmed that it still leads. By default, a follower
- * refuses commands and reads with ErrWrongLeader. If a request has `mayForward`, the follower instead forwards a command to
- * the leader, or answers a read itself after applying the log up to the leader's read index. Stale reads, and reads at a
- * revision that the member has reached, need no leader.
+ * - The leader proposes commands. It answers reads after a quorum has confirmed that it still leads.
+ * - A follower refuses commands and reads with ErrWrongLeader, unless the request has `mayForward`.
+ * - With `mayForward`, a follower sends a command to the leader. For a read, it applies the log up to the leader's read
+ *   index, and then answers the client.
+ * - A stale read needs no leader. Neither does a read at a revision that the member has reached.
  *
  * All reads of one turn of the event loop share one ReadIndex round. Answering reads takes only a few ms per turn.
  */
@@ -130,8 +131,8 @@ export class KvService {
   /**
    * Refuses a command whose sender has no valid login.
    *
-   * Exception: a retry of an applied command gets the original result, if that result has no payload. The command itself
-   * may have locked the sender out, for example by enabling authentication.
+   * There is one exception. A command can lock out its own sender, for example by enabling authentication. So a retry of an
+   * applied command still gets the original result, if that result contains no data.
    */
   #turnAway(caller: Caller, command: Command): void {
     const earlier =
@@ -301,11 +302,11 @@ export class KvService {
   }
 
   /**
-   * Fails the pending requests when this node loses the leadership or stops. The outcome of a proposed command is reported
-   * as unknown, because it may still commit. Reads are refused.
+   * Fails the pending requests when this node loses the leadership or stops. Refuses reads. A proposed command may still
+   * commit, so its client is told that the outcome is unknown.
    *
-   * Reads that do not need this node to lead keep waiting: those in `#behind`, and those that wait for a read index from
-   * another node.
+   * Two kinds of reads stay pending, because this node need not lead to answer them. One kind waits until this node has
+   * applied more of the log (`#behind`). The other waits for a read index from another node.
    */
   lostLeadership(): void {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
@@ -339,8 +340,8 @@ export class KvService {
    * after such a reply; the command must then not be proposed.
    */
   #isDecided(caller: Caller, command: Command, session: SessionStamp): boolean {
-    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's lease
-    // clock may lag, which would make valid sessions seem to come from the future.
+    // Reject a session whose creation time (`bornMs`) is in the future. Only the leader checks this. A follower's copy of
+    // the cluster's clock may be behind, so a follower could reject a valid session.
     if (this.#options.time.isAhead(session.bornMs, bornAheadMsMax)) {
       const text = `The session ${session.name} is born in the future; open another one`;
       caller.refused("ErrSessionEnded", text);
@@ -383,8 +384,8 @@ export class KvService {
   }
 
   /**
-   * Asks the leader which log index this node must have applied before it answers these reads. Refuses reads that must not
-   * be forwarded.
+   * Asks the leader for a read index. This node must apply the log up to that index before it answers these reads. If a read
+   * may not be forwarded to the leader, refuses that read instead.
    */
   #askLeader(reads: readonly Read[]): void {
     const asked: Read[] = [];

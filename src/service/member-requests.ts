@@ -102,8 +102,8 @@ export class MemberRequests {
   }
 
   /**
-   * Called when a quorum has confirmed this node's leadership for the ReadIndex request `context`. Runs the membership
-   * request that waited for this confirmation. Returns false if none waited, for example because `KvService` asked.
+   * Called when a quorum has confirmed that this node leads. `context` identifies the ReadIndex request. If a membership
+   * request waits for this confirmation, runs it and returns true. Otherwise returns false.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

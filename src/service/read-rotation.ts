@@ -116,8 +116,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Answers the next few reads of one connection. Returns the cost of this work: a small value costs 1, a large value costs
-   * `shareReads`, and the call itself costs 1.
+   * Answers the next few reads of one connection. Returns an estimate of the work done: 1 for the call, plus 1 for each
+   * small value, plus `shareReads` for a large value.
    */
   #answerShare(queue: ReadQueue<Read>): number {
     const { source, reads } = queue;

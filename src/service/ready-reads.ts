@@ -25,10 +25,10 @@ export interface ReadyReadsOptions {
 type SmallRead = KeyRead | IndexRead;
 
 /**
- * Queues and answers the reads for which this node's state is recent enough, within a time budget per event loop turn.
+ * Queues and answers the reads that are ready. A read is ready when this node's state is recent enough for it.
  *
- * Range reads have a separate, smaller budget, so that they do not delay reads of single keys. A range read whose deadline
- * passes in the queue is refused, because its client no longer waits for it.
+ * Each turn of the event loop has a time budget for reads. Range reads have a separate, smaller budget, so that they do not
+ * delay reads of single keys. If a range read times out in the queue, it is refused: its client no longer waits.
  */
 export class ReadyReads {
   readonly #options: ReadyReadsOptions;
@@ -113,8 +113,8 @@ export class ReadyReads {
   }
 
   /**
-   * Answers a range read with one page. Returns the read's cost for `ReadRotation`: Infinity, which ends this connection's
-   * turn. The cost is 0 if the read has timed out or `#isRefused` refuses it.
+   * Answers a range read with one page. Returns Infinity as the read's cost, so that `ReadRotation` moves on to the next
+   * connection. Returns 0 if the read has timed out or `#isRefused` refuses it.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
@@ -149,7 +149,7 @@ export class ReadyReads {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Checks a read's permissions just before it is answered. If it is denied, sends the refusal and returns true. */
+  /** Call this just before answering a read. If the client lacks permission, refuses the read and returns true. */
   #isRefused(read: Read): boolean {
     const { gate } = this.#options;
     const problem = gate.isEnabled ? gate.refusalOf(read, read) : undefined;

@@ -34,8 +34,8 @@ export interface RepliesOptions {
 }
 
 /**
- * Clients and members below feature level 4 do not know these error statuses. Each maps to an older status that is sent to
- * them instead. Neither the new nor the old statuses are retryable.
+ * Maps new error statuses to old ones. A client or member below feature level 4 does not know the new status, so it gets the
+ * old one. None of these statuses is retryable.
  */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",

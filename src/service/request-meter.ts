@@ -21,7 +21,7 @@ export interface RequestSeries {
   readonly kind: string;
   readonly isWrite: boolean;
   readonly durations: Histogram;
-  /** The latest group of answered requests, until `turnEnded`. Requests with the same arrival time join this group. */
+  /** Requests with the same arrival time are measured as one group. This is the newest group; `turnEnded` clears it. */
   group: RequestGroup | undefined;
 }
 
@@ -45,7 +45,7 @@ export interface RequestMeterOptions {
   readonly clock: Clock;
   /** Schedules a call of `turnEnded` for the end of this event loop turn. */
   readonly schedule: () => void;
-  /** Called for each `RequestGroup` after its replies were sent. Do not keep `group`: the object is reused. */
+  /** Called after replying to a group of requests with the same latency. Do not keep `group`: the object is reused. */
   readonly measured: (group: Readonly<RequestGroup>, nowMs: number) => void;
 }
 
@@ -65,7 +65,7 @@ export class RequestMeter {
   readonly #options: RequestMeterOptions;
   /** When the first request of this event loop turn arrived, in monotonic ms. Undefined if none has arrived yet. */
   #arrivedMs: number | undefined;
-  /** A pool of reusable objects. The first `#groupCount` describe the requests answered in this event loop turn. */
+  /** The first `#groupCount` groups describe the requests answered in this event loop turn. The others wait for reuse. */
   readonly #groups: RequestGroup[] = [];
   #groupCount = 0;
 

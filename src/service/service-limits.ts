@@ -32,8 +32,8 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * Requests for snapshot pieces are queued when they exceed `snapshotBytesPerSecondMax`. Once this many are queued, further
- * requests from clients get ErrBusy. A short queue suffices, because only a few clients can fetch snapshots at once.
+ * When this node sends snapshots at its rate limit, requests for further pieces wait in a queue. If this many are waiting, a
+ * client's request gets ErrBusy. The queue can be short, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
@@ -60,12 +60,13 @@ export const unansweredReadsMax = 1_024;
 export const readTurnMs = 4;
 
 /**
- * The time budget for one page of a range read, in ms. The service also starts no new page after it has spent this long on
- * pages in one turn of the event loop. So range reads take at most about twice this time per turn.
+ * The time limit for building one page of a range read, in ms. In each turn of the event loop, the service also starts new
+ * pages only for this long. The last page may start just before that time ends, so range reads take at most about twice this
+ * time per turn.
  */
 export const pageMs = 1;
 /**
- * The maximum size of one page of a range read, unless it has only one record. Chosen so that the reply fits into a 128 KiB
- * buffer. A full page takes about 0.5 ms, and larger pages do not raise the throughput.
+ * The size limit of one page of a range read, in bytes. Only a page with a single record may be larger. With this limit, the
+ * reply fits into a 128 KiB buffer and takes about 0.5 ms. Larger pages do not raise the throughput.
  */
 export const pageBytesMax = 124 * 1024;

@@ -46,8 +46,8 @@ interface Reading {
   sentBytes: number;
   readAtMs: number;
   /**
-   * `piece` is the snapshot piece that was sent last. It is kept in case the receiver asks for it again. `number` is the
-   * serial number of that piece, or -1 if none was sent yet.
+   * `number` is the serial number of the last snapshot piece that was sent, or -1 before the first. `piece` keeps that
+   * piece, because the receiver may ask for it again.
    */
   number: number;
   piece: SnapshotPiece | undefined;
@@ -173,8 +173,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Forgets old completed snapshot transfers: those to members if `isOfPeers`, otherwise those to clients. Keeps the newest
-   * `finishedSnapshotsMax` transfers, because a receiver may ask for the last piece again.
+   * Forgets completed snapshot transfers, except the newest `finishedSnapshotsMax`: their receivers may ask for the last
+   * piece again. `isOfPeers` selects the transfers to members (true) or to clients (false).
    */
   #forgetFinished(isOfPeers: boolean): void {
     const finished = [...this.#readings].filter(
@@ -202,9 +202,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * Tries to answer a request to open a snapshot. The request must wait until the store has flushed all log entries up to
-   * `index`, so this method asks for that flush. If still waiting at `deadlineMs`, the request gets ErrBusy. Returns whether
-   * a reply was sent.
+   * Tries to answer a request to open a snapshot. Returns whether it sent a reply.
+   *
+   * If the store has not flushed all log entries up to `index`, this method asks for that flush, and the request waits. If
+   * the flush is not done by `deadlineMs`, the request gets ErrBusy.
    */
   #settle({ replyTo, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, replies, level } = this.#options;
@@ -286,7 +287,7 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * While a member fetches a snapshot, this node keeps the log entries after that snapshot. It stops keeping them once the
- * log's size reaches this many bytes plus twice the snapshot's size.
+ * While a member fetches a snapshot, this node keeps the log entries after that snapshot. It keeps them only while the log
+ * is smaller than `heldLogBytesMin + 2 * (the snapshot's size)`, in bytes.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

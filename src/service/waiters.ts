@@ -26,8 +26,8 @@ export class Waiters<Reply> {
   /** The first waiter of each pending log entry, sorted by log index. */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * The pending commands of each session, sorted by sequence number, so that `join` can recognize a retry. Each command is
-   * represented by its first waiter. Empty arrays stay for reuse until `takeExpired` removes them.
+   * For each session name, the first waiter of each pending command, sorted by sequence number. `join` searches here to
+   * recognize a retry. An empty array stays for reuse until `takeExpired` removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
@@ -59,7 +59,7 @@ export class Waiters<Reply> {
     }
   }
 
-  /** Attaches a retry to the log entry that was proposed for the original command. Returns false if none is pending. */
+  /** Lets a retry wait for the result of the original command. Returns false if the original command is not pending. */
   join(session: SessionStamp, reply: Reply, deadlineMs: number, principal = 0): boolean {
     const others = this.#bySession.get(session.name);
     if (others === undefined || others.length === 0) return false;
@@ -96,8 +96,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes the waiters whose deadline has passed, and returns their `reply` objects. The waiter that proposed a log entry
-   * stays as a placeholder without a `reply`, so that a retry can still `join` that entry.
+   * Removes the waiters whose deadline has passed, and returns their `reply` objects. The first waiter of each log entry is
+   * an exception: it loses its `reply` but stays. If the client retries, `join` needs that waiter to find the entry.
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];

@@ -17,7 +17,7 @@ export interface LoadOptions<Connection> {
   readonly rate?: number | undefined;
 }
 
-/** The measurements of one benchmark run. The latencies include requests that failed, or were due but never sent. */
+/** The results of one benchmark run. The latencies include failed requests, and scheduled requests that were never sent. */
 export interface LoadResult extends LatencySummary {
   /** The number of requests that succeeded. */
   readonly operations: number;
@@ -31,8 +31,8 @@ export interface LoadResult extends LatencySummary {
 }
 
 /**
- * A benchmark with too high a `rate` can end with billions of unsent requests. To stay fast, `#recordUnsent` splits them
- * into at most this many groups, and computes one waiting time per group.
+ * If a benchmark cannot reach its `rate`, billions of requests may stay unsent. Recording the waiting time of each would be
+ * slow. So `#recordUnsent` splits them into at most this many groups, and computes one time per group.
  */
 const unsentGroupsMax = 10_000;
 
@@ -162,7 +162,10 @@ export class Load<Connection> {
     if (this.#stopMs !== undefined && this.#idle.length === this.#options.clients) this.#ended.resolve();
   }
 
-  /** Returns how many requests were due but never sent, and adds their waiting times to `latencies`. */
+  /**
+   * A run with a fixed `rate` can fall behind its schedule. Returns how many scheduled requests the run never sent, and adds
+   * their waiting times to `latencies`.
+   */
   #recordUnsent(): number {
     const { clock, rate } = this.#options;
     if (rate === undefined) return 0;

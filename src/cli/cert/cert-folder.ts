@@ -131,7 +131,10 @@ export async function readCertificates(context: Context, path: string): Promise<
   }
 }
 
-/** Imports authority.ts after the polyfill that its X.509 library needs. The bundler would reorder static imports. */
+/**
+ * Loads authority.ts. Its X.509 library needs `reflect-metadata` to be loaded first. The imports are dynamic, because the
+ * bundler would change the order of static imports.
+ */
 export async function loadAuthority(): Promise<typeof import("./authority.ts")> {
   await import("reflect-metadata");
   return import("./authority.ts");

@@ -8,9 +8,10 @@ const waitMsMax = 20_000;
 const pollMs = 50;
 
 /**
- * Takes a per-user file lock, so that two `kvraft dev` processes do not choose the same free ports at once. Release it
- * when the servers listen. If the lock cannot be taken within `waitMsMax`, or its file cannot be created, returns a dummy
- * lock so that `dev` starts anyway.
+ * Takes a file lock, so that two `kvraft dev` processes of one user do not choose the same free ports. Release the lock when
+ * the servers listen.
+ *
+ * If locking fails or takes longer than `waitMsMax`, returns a dummy lock, so that `dev` starts anyway.
  */
 export async function reservePorts(): Promise<DiskLock> {
   const path = join(tmpdir(), `kvraft-dev-${process.getuid?.() ?? 0}.lock`);

@@ -70,8 +70,8 @@ export function dataDirQuestion(proposal: string): Question<string> {
 }
 
 /**
- * Returns the question for the HTTP address. `earlierServers` counts the servers listed before this one on the same host. It
- * is added to the default port, so that each server is offered a different port.
+ * Returns the question for the HTTP address. Servers on one host need different ports. So the suggested port is the default
+ * port plus `earlierServers`, the number of servers on this host that are listed before this one.
  */
 export function httpQuestion(servers: readonly Address[], earlierServers: number): Question<Address | "off"> {
   return {

@@ -96,7 +96,7 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   tellError(context, error, `\nkvraft: ${rest}continue with --from ${job.nextLine}`);
-  // Some lines are already stored, so a connection failure must exit with `unknown`, never `notDone` ("nothing changed").
+  // After a lost connection, exit with `unknown`. The status `notDone` would be false, because some lines are stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;
 }

@@ -72,7 +72,7 @@ export class ProcessGroup {
     }
   }
 
-  /** Sends a signal to the whole process group; 0 only tests that it exists. Returns false when no process was reached. */
+  /** Sends a signal to the whole process group. Signal 0 only tests for processes. Returns false if it reached none. */
   #signal(signal: NodeJS.Signals | 0): boolean {
     try {
       return process.kill(-this.#id, signal);

@@ -100,8 +100,8 @@ async function awaitLock(
     return await acquire(stop.signal);
   } catch (error) {
     stop.signal.throwIfAborted();
-    // The lock request may have been applied, but the user's program certainly did not run, so report `not-done`. If the
-    // request left an entry in the lock's queue, that entry expires with its lease.
+    // The outcome of the lock request is unknown, but the user's program certainly did not run. So report `not-done`. The
+    // request may have left a key in the lock's queue. That key expires with its lease.
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;
@@ -137,8 +137,8 @@ async function runProgram(
       "LockLost",
       `kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}`,
     );
-    // Kill the child before another client can get the lock. Example: with a time to live of 10 s, this client considers the
-    // lock lost 9 s after the last renewal (`trustedShare`). That leaves the child at most 1 s to exit.
+    // Kill the child before the servers can give the lock to another client. Example: the lease expires 10 s after its last
+    // renewal. This client treats the lock as lost after 9 s (`trustedShare`). So the child has at most 1 s to exit.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

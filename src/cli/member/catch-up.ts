@@ -25,9 +25,10 @@ const appearMsMax = 10_000;
 const silentMsMax = 30_000;
 
 /**
- * Requests a membership change, and retries until the learners have caught up and the leader accepts it. The first request
- * is sent as soon as all learners have joined, so that an impossible change fails early. Catching up has no timeout, but a
- * learner that is unreachable for `silentMsMax` causes an error.
+ * Requests a membership change, and retries until the learners have caught up and the leader accepts the change.
+ *
+ * The first request waits only for the learners to join, so an impossible change fails early. Catching up has no timeout.
+ * But if a learner is unreachable for `silentMsMax`, the function throws.
  */
 export async function changeWhenCaughtUp(
   context: Context,
@@ -118,8 +119,8 @@ class Patience {
   }
 
   /**
-   * Call after each poll of the member list. Returns the name of a server that has yet to join, if one is known. Throws if
-   * it takes too long for a leader to be elected, a new server to join, or a learner to respond.
+   * Call after each poll of the member list. If the command still waits for a server to join, returns that server's name.
+   * Throws if one of these takes too long: the election of a leader, the join, or a reply from a learner.
    */
   check(list: MemberList, found: Found | undefined): MemberName | undefined {
     const nowMs = performance.now();

@@ -83,7 +83,7 @@ export class History {
   }
 }
 
-/** Whether `line` should be saved in the history. As in shells, a leading space keeps a line out, for example a secret. */
+/** Whether to save `line` in the history. As in shells, a line that begins with a space is not saved: it may be secret. */
 export function isKept(line: string): boolean {
   // Skip lines with U+FFFD: it replaces invalid UTF-8, so the saved line would differ from what the user entered.
   const isText = !line.includes("\n") && !line.includes("\ufffd");
@@ -161,7 +161,7 @@ function openOrMake(path: string): number {
     writeSync(file, `${historyMark}\n`);
     return file;
   } catch (error) {
-    // Delete the new file. Without `historyMark` as its first line, kvraft would later take it for another program's file.
+    // Writing the first line failed, so delete the file. Without that line, kvraft would not recognize the file as its own.
     closeSync(file);
     unlinkSync(path);
     throw error;

@@ -43,8 +43,8 @@ class Prompt {
   #label = "";
   #isLooking = false;
   /**
-   * Refreshes `#label` periodically. Skips that after a refused login, because retrying a wrong password would trigger login
-   * throttling and fill the audit log.
+   * Polls the cluster's status to update the prompt's text. Does not poll after a refused login: each poll would send the
+   * wrong password again, fill the audit log, and make the servers throttle the user.
    */
   readonly #lookTimer = setInterval(
     () => this.#label === refusedText || void this.#lookAtCluster(),

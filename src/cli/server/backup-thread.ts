@@ -1,6 +1,6 @@
 /**
- * Writes the backup file for an HTTP download on a worker thread. SQLite's writes and syncs block, so on the main thread
- * they could cost a leader its leadership. The worker requests the snapshot from the main thread one chunk at a time.
+ * A worker thread writes the backup file for an HTTP download. SQLite's writes and syncs would block the main thread, and a
+ * blocked leader could lose its leadership. The worker gets the snapshot from the main thread, one chunk per request.
  */
 import { on, once } from "node:events";
 import { rmSync } from "node:fs";

@@ -9,8 +9,8 @@ const windowMs = 10_000;
 /** At most this many similar lines are logged per `windowMs`. That allows one line per member of a typical cluster. */
 const linesPerKindMax = 20;
 /**
- * How many kinds of log line get their own rate limit in one time window. Any further kinds share one limit per log level.
- * This bounds memory use when lines contain arbitrary text from clients.
+ * Log lines are of one kind if they differ only in numbers, ids and quoted text. In each time window, at most this many
+ * kinds get their own rate limit. Further kinds share one limit per log level, so text from clients cannot fill the memory.
  */
 const kindsMax = 200;
 

@@ -18,8 +18,8 @@ export interface ServerSource {
 /**
  * Throws a UsageError unless a file argument or KVRAFT_SERVERS configures the server.
  *
- * Also throws if --config takes the place of the file argument. Only clients read that flag, so the server might start with
- * the wrong data folder.
+ * Also throws if the user gives --config but no file argument. Only clients read --config. The server would ignore that
+ * file, and might start with the wrong data folder.
  */
 export function checkSource(context: Context, call: Call, { path }: ServerSource, command: Command): void {
   if (path !== undefined) return;

@@ -174,7 +174,7 @@ async function runServer(
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);
-    // These two faults are setup errors that may be detected only after the start, so they also exit with status 2.
+    // A wrong setup gives exit status 2, even if the server notices it only after the start. There are two such faults.
     // IDENTITY: the data folder does not match the cluster. LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
   } finally {

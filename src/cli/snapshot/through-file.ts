@@ -7,8 +7,8 @@ import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 
 /**
- * Sends a backup to stdout through a private temporary file, because SQLite cannot write into a pipe. `write` creates the
- * file. Returns the result of `write`, or undefined when stdout did not take the whole file.
+ * Sends a backup to stdout. SQLite cannot write into a pipe, so the callback `write` first creates a private temporary file.
+ * This function returns the callback's result, or undefined if it could not send the whole file.
  */
 export async function sendThroughFile<T>(
   context: Context,

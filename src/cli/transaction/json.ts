@@ -50,8 +50,8 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // `#bytesOf` converts every key and value to hex. --hex and --base64 do not apply to JSON, where a field's name gives
-    // the encoding, as in `keyHex`.
+    // Ignore --hex and --base64: in JSON, a field's name gives its encoding, as in `keyHex`. `#bytesOf` converts every key
+    // and value to hex, so the later steps must always decode hex.
     this.#settings = { ...settings, encoding: "hex" };
     this.#source = source;
   }

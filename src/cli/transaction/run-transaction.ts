@@ -4,7 +4,7 @@ import type { Transaction, Operation as WireOperation } from "../../kv/transacti
 import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Client } from "../context.ts";
 
-/** Runs a parsed transaction on the cluster. Each operation's result is the `OperationResult` as the server sent it. */
+/** Runs a parsed transaction on the cluster. Returns the server's result for each operation, without converting it. */
 export async function runTransaction(
   client: Pick<Client, "transaction">,
   { comparisons, ifTrue, ifFalse }: Transaction,

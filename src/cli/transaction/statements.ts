@@ -215,7 +215,10 @@ function keysOf(call: Call, self: Line, others: number): Bytes | KeyRange {
   return hasRange ? rangeOf(call, self) : keyOf(call);
 }
 
-/** Returns the key or range of a `delete` statement. Refuses an empty --prefix, which is often an unset shell variable. */
+/**
+ * Returns the key or range of a `delete` statement. Refuses an empty --prefix: it would delete all keys, and it often comes
+ * from an unset shell variable.
+ */
 function keysToDelete(call: Call, self: Line): Bytes | KeyRange {
   const { flags, positionals } = call;
   if (bytesFlag(call, "prefix")?.length === 0)

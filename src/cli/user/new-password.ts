@@ -15,7 +15,7 @@ export function commandWithPassword(
     {
       ...description,
       usage: "<user>",
-      // Accept extra arguments here, and refuse them below: the parser's error would print them, and one may be a password.
+      // An extra argument may be a password, and the parser's error would print it. So accept it here, and refuse it below.
       argumentsMax: Number.POSITIVE_INFINITY,
       flags: [{ name: "no-password", summary: "the user logs in only with a certificate of this name" }],
       details: `${details}\nAt a terminal, you type the new password twice. Otherwise it is read from stdin.`,

@@ -36,8 +36,8 @@ export class EventProgram {
   }
 
   /**
-   * Runs the program for one event and waits until it exits. Returns undefined to continue watching, or kvraft's exit
-   * status if the program cannot be started or `stop` was called.
+   * Runs the program for one event and waits until it exits. Returns undefined if the watch should continue. If the program
+   * cannot start or `stop` was called, returns the status with which kvraft should exit.
    */
   async run({ type, revision, key, record }: WatchEvent): Promise<number | undefined> {
     if (this.#isStopped) return exitStatus.done;

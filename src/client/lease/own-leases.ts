@@ -68,8 +68,8 @@ export class OwnLeases {
   }
 
   /**
-   * Waits up to `abandonMsMax` for `revocation`. A failed call revokes its lease, and the program may close the client as
-   * soon as that call ends, which would cancel the revocation. Ignores errors, because the lease expires anyway.
+   * Waits up to `abandonMsMax` while a failed call revokes its lease. Without the wait, the program could close the client
+   * at once, and so cancel the revocation. Ignores errors, because the lease expires anyway.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

@@ -39,8 +39,8 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // The first renewal is due one interval after the grant was sent, which may be in the past if the grant was slow.
-    // Wait at least an eighth of an interval, so that several overdue leases can share one request.
+    // The first renewal is due `periodMs` after the client requested the lease. If the reply was slow, that time may have
+    // passed. Wait at least `periodMs / 8`, so that one request can renew several late leases.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }
@@ -92,8 +92,9 @@ export class Renewals {
 }
 
 /**
- * Renews the leases `ids` in one request. Returns each lease's time to live (0 if it no longer exists), and when the
- * successful attempt was sent. Bypasses `WriteQueue`, because applying a renewal twice is harmless.
+ * Renews the leases `ids` in one request. Returns the time to live of each lease, or 0 if the lease no longer exists.
+ * `sentMs` is the time at which the client sent the successful attempt.
+ * Applying a renewal twice is harmless, so the request does not need the protection of `WriteQueue`.
  */
 export async function renew(
   core: ClientCore,

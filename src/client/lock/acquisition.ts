@@ -95,7 +95,8 @@ export class Acquisition {
 
   /**
    * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` says that the queue was
-   * empty. The transaction does not return the other waiters, because servers keep only small results for retries.
+   * empty. The transaction does not list the other waiters. Servers keep only small results, so a retry could not get a long
+   * list again.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -108,8 +109,8 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // Whether the lock's queue was empty. Stays false if the transaction's result is lost. That is safe: `#tryOnce` then
-      // reads the queue to see who is first.
+      // True if the lock's queue was empty before this client joined it. If the transaction's result is lost, this stays
+      // false. That is safe, because `#tryOnce` then reads the queue to see who is first.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -129,8 +130,10 @@ export class Acquisition {
   }
 
   /**
-   * Waits until this waiter's key is first in the lock's queue. Returns a revision at which the key was first, or undefined
-   * if the key or its lease is lost. Watches only the preceding key, so that a release wakes only one waiter.
+   * Waits until this client's key is first in the lock's queue, and returns a revision at which it was first. If the key or
+   * its lease is lost, returns undefined.
+   *
+   * Each client watches only the key just before its own. So releasing the lock wakes only one client.
    */
   async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
     while (!lease.lost.aborted) {
@@ -140,8 +143,8 @@ export class Acquisition {
       const at = records.findIndex(({ created }) => created === fence);
       if (at <= 0) return at === 0 ? revision : undefined;
       this.#isWaiting = true;
-      // Wait until the preceding key is deleted, then read the queue again: that key may belong to a waiter that gave up,
-      // not to the holder.
+      // Wait until the key just before this client's key is deleted. Its owner may only have stopped waiting, while another
+      // client still holds the lock. So the loop then reads the queue again.
       await this.#step(lease.lost, ({ signal }) =>
         this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
       );
@@ -150,8 +153,11 @@ export class Acquisition {
   }
 
   /**
-   * Runs `request` and returns its result. Returns undefined if the lease is lost or `waitMs` runs out meanwhile. While
-   * another program holds the lock, a temporary error gives undefined, too. Throws on other errors and on the user's abort.
+   * Runs `request` and returns its result. Returns undefined if the lease is lost during the request. Throws if the request
+   * fails or the user aborts.
+   *
+   * While this client waits for another holder of the lock, a temporary error also gives undefined. If `waitMs` runs out
+   * during the request, this call returns undefined, and the next call throws.
    */
   async #step<T>(
     lost: AbortSignal | undefined,
@@ -198,7 +204,8 @@ export class Acquisition {
         state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
       } catch (error) {
         if (!(error instanceof KVError)) throw error;
-        // Stop watching after a permanent error, but keep the lock. Renewals still detect the loss of its lease.
+        // After a permanent error, stop watching the lock's key, but keep the lock. If the lock's lease ends, the client
+        // still notices that when it tries to renew the lease.
         if (!isTemporary(error)) return;
       }
     }

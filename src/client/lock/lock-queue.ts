@@ -64,8 +64,8 @@ export class LockQueue {
   }
 
   /**
-   * Yields the lock holder's record, or undefined if there is no holder: first the current one, then after each change.
-   * If unread changes have been compacted away, it skips to the current holder.
+   * Yields the record of the lock's holder now, and again after each change. Yields undefined when the lock is free. If
+   * compaction removes changes before this method has read them, it continues with the current holder.
    */
   async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     let told: { readonly first: ScannedRecord | undefined } | undefined;
@@ -87,7 +87,10 @@ export class LockQueue {
     }
   }
 
-  /** Yields the lock holder's record now, and again after each change under `prefix`, even if the holder is the same. */
+  /**
+   * Yields the record of the lock's holder, or undefined if the lock is free. Yields once at the start, and again after each
+   * change under `prefix`, even if the holder is the same.
+   */
   async *#firstKeys(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     const { records, revision } = await this.read(options);
     yield records[0];

@@ -49,7 +49,7 @@ export class Lock implements HeldLock {
   }
 }
 
-/** An election that this program has won: a lock with a value that other programs can observe. `release` resigns. */
+/** The lock that the winner of an election holds. Other programs can observe its value. Call `release` to resign. */
 export class Leadership extends Lock {
   readonly #client: KeyClient;
 

@@ -1,7 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/** A client begins to reuse its keys for a lock once it has acquired and released that lock this many times. */
+/** Acquiring a lock normally creates a new key. After this many uses of the same lock, a client reuses its old keys. */
 const newKeysMax = 8;
 /**
  * To limit memory, `SpareKeys` tracks only the `locksMax` most recently used locks, with up to `keysPerLockMax` keys each.
@@ -24,8 +24,8 @@ export class SpareKeys {
   }
 
   /**
-   * Offers `key` for reuse. Call this once per acquisition of the lock `name`, after the servers have confirmed that the
-   * key's lease has ended.
+   * Offers `key`, a former entry in the queue of the lock `name`, for reuse. Call this once for each use of the lock. The
+   * servers must have confirmed that the key's lease has ended.
    */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];

@@ -12,8 +12,9 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * Makes a `whileHeld` write fail if the lock is lost: granting one lease twice gives the status `ErrLeaseExists`. An empty
- * `else` branch would look like success to a retry, which may receive only the status.
+ * A `whileHeld` write runs these operations if the lock is lost. They fail on purpose: granting one lease twice gives the
+ * status `ErrLeaseExists`. A retried write may receive only the status. So with an empty `else` branch, the client could see
+ * OK and think that the write was applied.
  */
 const failure = [grant, grant];
 

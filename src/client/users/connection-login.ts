@@ -23,14 +23,14 @@ export class ConnectionLogin implements CallGate {
   readonly #end: ClientEnd;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
-  /** Identifies the logged-in connection by its handshake reply. After a reconnect, `#end.helloReply` is another object. */
+  /** The handshake reply of the logged-in connection. If `#end.helloReply` differs, the client must log in again. */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
-  /** The time of the last login if it was anonymous (authentication was disabled). Otherwise Infinity. */
+  /** If authentication was disabled at the last login, this is the time of that login. Otherwise it is Infinity. */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * Remembers the calls that were resent after `ErrUnauthenticated`, to avoid endless retries. Call objects are reused, so
-   * the map stores `startedAt` to tell one use from the next.
+   * Remembers the calls that were resent after `ErrUnauthenticated`, to avoid endless retries. A later call may reuse the
+   * same `PendingCall` object, so the map also stores the start time (`startedAt`) of the resent call.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -43,8 +43,8 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // If authentication was off at the last login, it may be on by now. Other requests then get `ErrUnauthenticated`, which
-    // triggers a new login. A `users` request never gets that error, so log in again before sending one.
+    // An administrator may have enabled authentication since the last anonymous login. Most requests then fail with
+    // `ErrUnauthenticated`, and the client logs in again. A `users` request does not fail in this way, so log in first.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -61,8 +61,9 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // After a login as a user, resend a call only once. After an anonymous login, keep resending: the node may lag, and not
-    // know yet that authentication is enabled. If the attempt times out, the client tries another node.
+    // The node refused the call with `ErrUnauthenticated`. If the last login was as a user, resend the call only once. If it
+    // was anonymous, the node may not have known yet that authentication is enabled. Then resend until the attempt times
+    // out, and the client tries another node.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
@@ -93,8 +94,8 @@ export class ConnectionLogin implements CallGate {
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // Report an unexpected login reply as a failure. Otherwise each call that waits for the login would mistake it for its
-    // own reply.
+    // The reply to the login is not valid. Return a failure instead of this reply: the result goes to all calls that wait
+    // for the login, and they would read the reply as their own.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -43,8 +43,8 @@ export function readUsers(core: ClientCore, name: string, options: CallOptions):
 }
 
 /**
- * Fetches the users and roles, and returns the item that `pick` selects. Rejects with a KVError if `pick` finds nothing and
- * the caller may not see the whole list, because the item could be hidden.
+ * Fetches the users and roles, and returns the item that `pick` selects. Some callers may see only a part of the list. If
+ * `pick` finds nothing in such a partial list, the item may still exist, so the call rejects with a KVError.
  */
 export async function pickFromUsers<T>(
   core: ClientCore,

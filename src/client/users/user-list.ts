@@ -30,8 +30,8 @@ export interface AuthStatus {
   /** The user name under which this client is logged in. */
   readonly user: string | undefined;
   /**
-   * False if the answering server has none of the settings `clusterKey`, `peerTls` and `tls`. An attacker can then bypass
-   * the login by posing as a member. Undefined for non-administrators while authentication is enabled.
+   * False if the server has none of the settings `clusterKey`, `peerTls` and `tls`. An attacker can then claim to be a
+   * member, and needs no login. If authentication is enabled, only administrators get this field; others get undefined.
    */
   readonly checksPeers: boolean | undefined;
 }

@@ -38,11 +38,11 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
   /**
-   * New watches that need the cluster's current revision before they can start, grouped by their timeout in ms. Each group
-   * asks for the revision with one request.
+   * New watches that cannot start until the client knows the cluster's current revision. The map's key is their timeout in
+   * ms. Watches with the same timeout share one request for the revision.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
-  /** The watches whose `onDelay` was told of a server failure. They get `onDelay(undefined)` once a server works. */
+  /** The watches that have reported a server failure to `onDelay`. When a server works, they call `onDelay(undefined)`. */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
   #server = "";
@@ -173,7 +173,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
   }
 
-  /** Implements the option `failFast`: sends a test request, and fails the starting watch if no server is listening. */
+  /** Implements `failFast`: sends a test request. If no server listens and the watch has not started, fails the watch. */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {
       if (hasCode(error, "Unreachable") && this.#starting.has(watch)) watch.finish(error);

@@ -12,8 +12,8 @@ export interface FollowUpdate extends WatchUpdate {
    */
   readonly isInitial: boolean;
   /**
-   * True for the update that completes the initial scan, and for all later updates. A program that has applied all updates
-   * up to this one then has a full copy of the key range as of `revision`.
+   * Whether the updates so far, including this one, form a full copy of the key range at `revision`. Becomes true with the
+   * last update of the initial scan, and stays true.
    */
   readonly isComplete: boolean;
 }

@@ -12,8 +12,8 @@ export interface Watch extends AsyncIterable<WatchUpdate> {
    */
   readonly started: Promise<number>;
   /**
-   * Requests a progress report: an update without events, which confirms that all events up to its `revision` have been
-   * delivered. Requests in quick succession may share one report.
+   * Requests a progress report, which is an update without events. The report confirms that the watch has delivered all
+   * events up to its `revision`. Several requests within a short time may get only one report.
    */
   requestProgress(): void;
   /** Closes the watch. A `for await` loop over it ends normally, without further updates. */

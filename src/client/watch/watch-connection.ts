@@ -10,14 +10,14 @@ import { type Failure, isDenial, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
-/** How often the client asks the server of its watches how stale that server's data is (a health check), in ms. */
+/** The interval between health checks, in ms. In each check, the client asks the watch server how old its data is. */
 const checkEveryMs = 500;
 /**
- * The watches move to another server after this many failed health checks in a row. Counting checks, rather than elapsed
- * time, avoids a false alarm after the client process was suspended.
+ * If a server fails this many health checks in a row, the watches move to another server. The limit is not a timeout,
+ * because a timeout would also run out while the client's own process is suspended.
  */
 const badChecksMax = 3;
-/** A server fails the health check if its data is more than this many ms out of date: it has no leader, or lags badly. */
+/** If a server's data is more than this many ms out of date, the server is unhealthy: it has no leader, or is far behind. */
 const ageMsMax = 1_000;
 /** The timeout of a request, in ms. It is long, because on a slow network a large watch event can delay the reply. */
 const requestMs = 120_000;
@@ -89,7 +89,7 @@ export class WatchConnection {
     });
   }
 
-  /** Passes the server's last list of members to the client. The list may have arrived after the last reply. */
+  /** Passes the newest member list from this server to the client. A new list can also arrive between replies. */
   learnMembers(): void {
     this.#core.search.heard(this.#end);
   }

@@ -13,8 +13,8 @@ export interface FollowOptions extends GivenRange {
   /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;
   /**
-   * If true, the watch delivers an empty update within about 5 seconds when only other keys have changed. Use this if you
-   * save the last revision to resume from. Without updates, the saved revision can become too old to resume from.
+   * If true, a change of keys that are not watched causes an empty update within about 5 seconds. Use this if you save the
+   * revision of each update, to resume the watch later. Without updates, the saved revision can become too old for that.
    */
   readonly progress?: boolean;
   /**

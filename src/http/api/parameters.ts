@@ -12,7 +12,7 @@ interface Parameter<Value> {
   readonly schema: object;
   /** A description of the valid values, for error messages. */
   readonly wanted: string;
-  /** Parses the parameter's value, or returns undefined if it is not valid. Each character of `text` stands for one byte. */
+  /** Parses the parameter's value. Returns undefined if it is not valid. `text` holds raw bytes, as a Latin-1 string. */
   readonly parse: (text: string, isHex: boolean) => Value | undefined;
 }
 

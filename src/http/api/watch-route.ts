@@ -30,7 +30,7 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Caches the encoding of each update that has exactly one event, so that streams watching the same keys can share it. */
+/** Caches the encoded bytes of updates with exactly one event. Streams that watch the same keys share these bytes. */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
@@ -70,8 +70,8 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // Builds a progress event. A lagging server may report a revision from before this stream's start. The event then gets
-    // `firstId`, so that the client does not resume from an older position.
+    // After a reconnect, the client resumes from the last event id, so an id must not lie before this stream's start
+    // (`firstId`). If a lagging server reports an older revision, the progress event gets `firstId` as its id.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

@@ -86,7 +86,8 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   /**
-   * Reports the current request's memory use, excluding this stream's buffers. Throws ClientGone if the stream is closed.
+   * Tells the stream that the current request uses `bytes` of memory, in addition to the stream's own buffers. Throws
+   * ClientGone if the stream is closed.
    */
   hold(bytes: number): void {
     this.#requestBytes = bytes;
@@ -94,7 +95,7 @@ export class SocketStream implements SocketHandler, Holder {
     if (this.#isClosed) throw new ClientGone();
   }
 
-  /** Flushes the output, half-closes the socket, and discards input until it closes. Always rejects with ClientGone. */
+  /** Sends the remaining output and EOF. Then discards input until the socket closes. Always rejects with ClientGone. */
   async finish(): Promise<never> {
     await this.sent(0);
     this.socket.shutdown();

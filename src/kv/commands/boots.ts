@@ -11,7 +11,7 @@ import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Records in the replicated state which boots (server starts) the leader has accepted. ../admitted-boots.ts says why. */
+/** Records the server starts (boots) that the leader has accepted. Used to detect copied or rolled-back data folders. */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";
   /** The encoded boots (starts of server processes): see ../admitted-boots.ts. */

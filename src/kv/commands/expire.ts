@@ -14,8 +14,8 @@ import { expireCountMax } from "../state-limits.ts";
 export class ExpireCommand extends CommandHead {
   readonly type = "expire";
   /**
-   * Keys that expire at or before this time (ms since 1970) are deleted. If the cluster's wall clock shows an earlier time
-   * when the command is applied, the earlier time is used.
+   * The command deletes keys that expire at or before this time (ms since 1970). If the cluster's wall clock has not reached
+   * this time yet, the command uses the clock's time instead.
    */
   readonly upToMs: number;
   /** Limits the work of this command: how many leases and keys it may check for expiry. */

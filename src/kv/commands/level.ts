@@ -26,8 +26,8 @@ export function checkLevelCommand(reader: ByteReader): void {
 }
 
 /**
- * Raises the feature level of the state, and never lowers it. On reaching `historyLevel`, the state starts to keep old
- * revisions. Throws LEVEL, which stops the node, if this build does not support the new level.
+ * Raises the feature level, which decides the commands that the cluster may use. Never lowers it. From `historyLevel` on,
+ * the state keeps old revisions. If this build does not support the new level, throws LEVEL, which stops the node.
  */
 export function executeLevel(state: State, { level }: LevelCommand): Result {
   checkLevel("the state of the cluster", level, state.supportedLevel);

@@ -64,8 +64,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command. `step` does nothing; `finish` does all the work and counts the leases in `finishSteps`. The
- * state machine uses that count to decide when to yield to the event loop.
+ * Applies a `renew` command. `step` does nothing, and `finish` renews the leases. `finishSteps` counts these leases as a
+ * measure of the work done. The state machine uses it to decide when to yield to the event loop.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;
@@ -86,8 +86,8 @@ export class RenewExecution implements Execution {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     for (const { principal, ids } of this.#renewals) {
-      // `rightsOf` needs the password version (generation) of the login, which a renewal does not record. Pass the current
-      // version: the leader already checked the login when the request arrived.
+      // `rightsOf` checks the login's password version (`userGeneration`), but a renewal does not store that version. Pass
+      // the user's current version. This is safe, because the leader checked the login when the request arrived.
       const rights = users.rightsOf({
         principal,
         userGeneration: users.withPrincipal(principal)?.generation ?? 0,

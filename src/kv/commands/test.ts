@@ -1,6 +1,6 @@
 /**
- * The `test` command has an empty body. It needs a feature level above the highest real one, so that tests can rehearse an
- * upgrade to a future level. Normal servers refuse the command.
+ * Tests use the `test` command to simulate an upgrade. It needs a feature level that no release has yet, so normal servers
+ * refuse it. Its body is empty.
  */
 import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";

@@ -21,8 +21,8 @@ export class ExpireExecution implements Execution {
   readonly #count: number;
   readonly #upToMs: number;
   /**
-   * The maximum number of expiry index rows to process: `#count`, or half of it if a lease has expired. The other half is
-   * then left for removing leases.
+   * The command processes at most this many rows of the expiry index. Normally this is `#count`. If a lease has expired, the
+   * rows get only half of `#count`, and the rest is left for removing leases.
    */
   readonly #rowsMax: number;
   /** Scans the expiry index. Undefined if the index has no row at or before `#upToMs`. */
@@ -30,7 +30,7 @@ export class ExpireExecution implements Execution {
   /** The processed rows of the expiry index, which `finish` deletes. The next `expire` resumes at `#nextRow`. */
   readonly #rows: Bytes[] = [];
   #nextRow: Bytes;
-  /** The expired keys found so far, by `nameOf(key)`. It is a map because the expiry index may list a key several times. */
+  /** The expired keys found so far, by `nameOf(key)`. The expiry index may list a key twice; the map removes duplicates. */
   readonly #expired = new Map<string, Bytes>();
   /**
    * Keys that the scan found in the expiry index but that have not expired yet. This happens because the index rounds times

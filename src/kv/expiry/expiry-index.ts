@@ -31,8 +31,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * The store key at which the next scan for expired keys starts; empty if the index is empty. All index rows before this
-   * key are deleted, so starting here avoids reading their tombstones. The position is part of the replicated state.
+   * The store key at which the next scan for expired keys starts. Empty if the expiry index is empty. Before this key, the
+   * index has only tombstones, so the scan skips that part. The key is part of the replicated state.
    */
   get walkFrom(): Bytes {
     return this.#walkFrom;
@@ -54,10 +54,10 @@ export class ExpiryIndex {
   }
 
   /**
-   * Adds an index row for a key that expires at the wall time `expires`.
+   * Adds an index row for a key that expires at the wall time `expires`, which is `remainingMs` from now.
    *
-   * The row's time is rounded down by up to `remainingMs` / 16, so that repeated puts of a key mostly reuse one row. Each
-   * key rounds to different times, based on its hash, so that many rows do not become due at once.
+   * The row's time is rounded down by up to `remainingMs` / 16. So repeated puts of a key mostly get the same time, and
+   * reuse one row. The rounding depends on the key's hash. Otherwise many rows would become due at once.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];
@@ -83,8 +83,8 @@ export function keyOfRow(row: Bytes): Bytes {
 }
 
 /**
- * Whether the time `expires` lies in the time interval of one row of the expiry index. The row's key (`row`) encodes the
- * start of the interval, and `value` encodes the length.
+ * Each row of the expiry index covers a time interval. Returns whether `expires` lies in this row's interval. The row's key
+ * (`row`) holds the start time. The interval is `2 ** value[0]` ms long.
  */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);

@@ -18,8 +18,8 @@ import {
 /** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
 /**
- * Events are stored in rows. A new row starts after about this many bytes of changed keys and values, or after `rowMsMax`.
- * Automatic compaction knows the history's size and age only at the start of each row, so small rows make it more precise.
+ * One row of the store holds many events. A new row starts after about this many bytes of changed keys and values, or after
+ * `rowMsMax`. Automatic compaction measures the history in whole rows, so smaller rows make it more precise.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -28,7 +28,10 @@ export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
 
-/** `clockMs` is the cluster's lease clock. `clockMs + wallOffsetMs` is the wall time. Both fields are in ms. */
+/**
+ * `clockMs` is the cluster's lease clock, which runs only while a leader works. `clockMs + wallOffsetMs` is the wall time.
+ * Both fields are in ms.
+ */
 export interface Clocks {
   readonly clockMs: number;
   readonly wallOffsetMs: number;
@@ -62,7 +65,7 @@ export class EventLog {
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
   /** The number of revisions whose last event is in `#row`. */
   #revisions = 0;
-  /** The latest revision with more than one event. `#begin` uses it to detect a row that starts in mid-revision. */
+  /** The latest revision with more than one event. If a new row begins with this revision, it continues the previous row. */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;
@@ -79,7 +82,10 @@ export class EventLog {
     return this.#bytes;
   }
 
-  /** When a key last changed, in ms on the cluster's lease clock. `load` resets it to the time of the last command. */
+  /**
+   * The time of the last change to any key, in ms on the cluster's lease clock (replica/cluster-time.ts). `load` resets it
+   * to the time of the last command.
+   */
   get lastChangeMs(): number {
     return this.#lastChangeMs;
   }
@@ -116,8 +122,8 @@ export class EventLog {
   }
 
   /**
-   * Writes the buffered events to the store as one row, with `revision` as the sequence number. More events may still be
-   * appended to that row.
+   * Writes the current row of events to the store, with `revision` as the sequence number. The row may still get more
+   * events. A later `save` then writes it again.
    */
   save(revision: number): void {
     if (this.#isSaved) return;
@@ -126,8 +132,8 @@ export class EventLog {
   }
 
   /**
-   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. The result may be too early, because a
-   * batch (row) of events stores only the time of its first event. Returns undefined if there are no events.
+   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. The store keeps events in batches, and
+   * records only the start time of each batch. So the result may be too early. Returns undefined if there are no events.
    */
   timeOf(revision: number): number | undefined {
     const iterator = newEventIterator(this.#store);
@@ -139,8 +145,9 @@ export class EventLog {
   }
 
   /**
-   * Binary-searches the revisions `first` to `last` for the newest row of events that satisfies `isOld`. Returns the row's
-   * first revision, or undefined. If `isOld` is true for a row, it must be true for all earlier rows.
+   * Each row of the store's history holds one or more events. Finds the newest row for which `isOld` is true, by a binary
+   * search over the revisions `first` to `last`. Returns the first revision of that row, or undefined.
+   * If `isOld` is true for a row, it must be true for all earlier rows.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);

@@ -137,8 +137,8 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 }
 
 /**
- * Returns the row of events at the iterator's position, or undefined if there is none. A row that is newer than the
- * iterator looks deleted, and also gives undefined.
+ * Returns the row of events at the iterator's position, or undefined if there is none. If a row was written after the
+ * iterator was created, the iterator shows it as deleted, so the result is undefined too.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

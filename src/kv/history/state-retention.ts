@@ -3,8 +3,8 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { eventPrefix, userKey, userKeysEnd } from "../keys.ts";
 
 /**
- * Makes the store keep events, and old values of the clients' keys, back to the revision passed to `raiseHistoryFloor`.
- * Internal rows, such as leases and sessions, keep only their current value.
+ * Selects the history that the store keeps: old values of the clients' keys, and the change events for watches. They stay
+ * until `raiseHistoryFloor` discards them. Internal rows, such as leases and sessions, keep only their current value.
  */
 export const stateRetention: Retention = {
   versioned: { start: userKey(emptyBytes), end: userKeysEnd },

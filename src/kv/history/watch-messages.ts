@@ -68,7 +68,7 @@ export interface EventPage {
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
 /** The maximum number of `WatchOrder`s in one request. A full request blocks the server's event loop for about 1 ms. */
 export const ordersMax = 512;
-/** The maximum number of watches per connection. It keeps one leaky client from taking all watches that a server allows. */
+/** The maximum number of watches per connection. So a client that never closes watches cannot use up the server's limit. */
 export const clientWatchesMax = 20_000;
 
 /** Returns the error message for a new watch that exceeds the limit of `most` watches. */

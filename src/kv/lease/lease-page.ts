@@ -11,7 +11,7 @@ import { attachedKeyIn, leaseIdBytes, leaseIdIn } from "./lease-rows.ts";
 
 /**
  * Writes one page of a list of leases, or of the keys attached to them. lease-read.ts describes the format. `leaseMs` is the
- * current time on the cluster's lease clock.
+ * current time on the clock that the cluster uses to expire leases.
  */
 export function writeLeasePage(
   output: ByteWriter,
@@ -56,8 +56,8 @@ export function writeLeasePage(
 /**
  * Writes one page of the keys attached to a lease. `keys` must be sorted.
  *
- * Do not scan the store instead: it has tombstones of the lease's former keys. The cursor for the next page could point at
- * such a key, and reveal it to a user who may not read it.
+ * Do not replace `keys` with a scan of the store. A scan could stop at the tombstone of a key that has left the lease. The
+ * cursor for the next page could then show that key to a user who has no permission to read it.
  */
 function writeKeysOfLease(
   output: ByteWriter,

@@ -33,7 +33,7 @@ class HeldLease implements Lease {
   /** The attached keys, as strings (see `nameOf`). To save memory, the set is created only when a key is attached. */
   keys: Set<string> | undefined;
   keyBytes = 0;
-  /** The cache of `hasOnlyKeysIn`: for each recently checked `set`, how many of this lease's keys are outside of it. */
+  /** Caches recent permission checks (`hasOnlyKeysIn`). `outside` counts the keys of this lease that are not in `set`. */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
   constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
@@ -163,7 +163,7 @@ export class LeaseTable {
     this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
   }
 
-  /** Detaches a client's key from its lease, if it has one. Avoids store reads, because every put calls this. */
+  /** Detaches a client's key from its lease, if it has one. Avoids store reads to stay fast: every put calls it. */
   detach(key: Bytes, revision: number): void {
     if (!this.#filter.mayHave(key)) return;
     const name = nameOf(key);
@@ -198,8 +198,8 @@ export class LeaseTable {
 }
 
 /**
- * Each lease caches at most this many results of `hasOnlyKeysIn`. A user needs up to two, one for reading and one for
- * writing, and few users share a lease.
+ * Each lease caches the results of at most this many permission checks (`hasOnlyKeysIn`). This is enough: few users share a
+ * lease, and each needs at most two results, one for reading and one for writing.
  */
 const checksMax = 8;
 

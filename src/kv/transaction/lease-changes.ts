@@ -97,7 +97,10 @@ export class LeaseChanges {
     for (const { id, before } of this.#undo.splice(mark).reverse()) this.#set(id, before);
   }
 
-  /** Adds the granted leases to the lease table. Call before attaching their keys. `nowMs` is a lease clock reading. */
+  /**
+   * Adds the granted leases to the lease table. Call this before attaching their keys. `nowMs` is the current time on the
+   * cluster's lease clock.
+   */
   writeGrants(nowMs: number, revision: number): void {
     for (const [id, { grantedMs }] of this.#changed)
       if (grantedMs > 0) this.#table.grant(id, grantedMs, nowMs, revision);

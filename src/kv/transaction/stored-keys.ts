@@ -8,7 +8,7 @@ interface DeletedPart {
   readonly end: Bytes;
 }
 
-/** A key range is cached in `DeletedParts` only if it has at least this many consecutive tombstones. */
+/** When a scan passes at least this many consecutive tombstones, it remembers their range, so that later scans skip it. */
 const rememberedKeysMin = 16;
 
 /**

@@ -207,14 +207,14 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Skip the read if no key has an expiry. This keeps the replicas equal below feature level 3, where no key has one:
-    // older builds never do this read, so it could make a transaction exceed `readBytesMax` on newer builds only.
+    // Below feature level 3, no key has an expiry, and some replicas may run an older build that never reads here. So skip
+    // the read if no key has an expiry. Otherwise a transaction could exceed `readBytesMax` on some replicas only.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
   /**
-   * Revokes a lease and deletes its keys. Each key counts towards `visitedKeysMax`, but the lease itself does not. Otherwise
-   * a full lease (`leaseKeysMax` keys) could not be revoked.
+   * Revokes a lease and deletes its keys. A transaction may visit `visitedKeysMax` keys, and a lease may have exactly that
+   * many. So the lease itself must not count as a visit, or a full lease could not be revoked.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
@@ -315,7 +315,7 @@ export class TransactionSteps {
   }
 }
 
-/** Requires that `status` is not OK. Every such status is a failure, except ErrNoKey from a get or a delete. */
+/** Whether `status` means that the operation failed. ErrNoKey from a get or a delete is not a failure. Do not pass OK. */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
 }

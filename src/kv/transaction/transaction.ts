@@ -89,8 +89,8 @@ export interface AddOperation {
 export interface GrantOperation {
   readonly type: "grant";
   /**
-   * The new lease's id: 16 hexadecimal digits, not all 0. The client chooses it at random, so that later operations of the
-   * same transaction can refer to it.
+   * The new lease's id: 16 random hexadecimal digits, not all 0. The client chooses the id itself, so that it can use the id
+   * in later operations of the same transaction.
    */
   readonly lease: string;
   readonly ttlMs: number;

@@ -19,8 +19,8 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * Returns the original result, `kept`, for a retry of an applied command. If the user has since lost the permission, a
- * successful result that contains data is replaced by ErrResultGone.
+ * Returns the result for a client that retries an applied command. Normally this is the original result, `kept`. But a user
+ * who has lost the permission must not see data. That user gets ErrResultGone instead of a successful result with data.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
@@ -30,8 +30,8 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 /**
  * Returns the ids of the users who may lose a permission through `change`. Omits a deleted user, who can send no commands.
  *
- * The caller must drop the result data that the sessions of these users keep for retries. Otherwise a user could send any
- * permitted command with an old sequence number, and get the old command's now forbidden data.
+ * Sessions keep the results of commands, to answer retries. The caller must drop the result data of these users. Otherwise a
+ * user could fake a retry by reusing an old sequence number, and so read data that is now forbidden.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

@@ -22,7 +22,7 @@ type ChangeWith<Field extends string> = Extract<UserChange, Record<Field, unknow
 
 /**
  * Applies a change of users or roles, or returns an error message and changes nothing. All replicas must return the same
- * message, so rewording one requires a new feature level.
+ * message, even if they run different releases. So a change to a message's text requires a new feature level.
  */
 export function changeUsers(state: State, change: UserChange): Reason {
   const { users, revision, clockMs } = state;

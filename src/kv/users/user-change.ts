@@ -18,7 +18,7 @@ import { decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 
 export type Access = "read" | "write" | "readwrite";
 
-/** The right to read or write a range. The range of a single key ends at that key plus a zero byte. */
+/** The right to read or write a range of keys. For the single key "a", the range is ["a", "a\0"). */
 export interface Permission {
   readonly access: Access;
   readonly range: KeyRange;

@@ -37,7 +37,7 @@ export interface UsersView {
   readonly isComplete: boolean;
   /**
    * Whether this node authenticates its peers. If not, anybody can bypass the permissions by connecting as a server.
-   * Reported only to administrators (`isComplete`).
+   * Only administrators get this field.
    */
   readonly checksPeers?: boolean;
   readonly users: readonly {

@@ -49,8 +49,9 @@ export interface CheckEnv {
 }
 
 /**
- * Checks the store in a folder, and yields the progress in bytes. The result lists each damage as a `Finding`. Throws
- * only if the folder cannot be listed. A store that was once repaired is reported, too, unless `acceptsRepaired` is true.
+ * Checks the store in a folder. Yields the progress in bytes, and returns the damage in `findings`. Throws only if the
+ * folder cannot be listed.
+ * A repaired store may have lost writes. So it counts as damaged, unless `acceptsRepaired` is true.
  */
 export function* checkStore(
   env: CheckEnv,
@@ -74,7 +75,7 @@ export function* checkStore(
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
-/** Runs `checkStore` to completion and returns the damage found. An earlier repair is not reported as damage. */
+/** Runs `checkStore` to its end, and returns the damage found. A store is not reported just because it was repaired. */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
   const check = checkStore(env, folder, true);
   for (;;) {
@@ -125,8 +126,8 @@ function summaryOf(manifest: Manifest): StoreSummary {
 }
 
 /**
- * Classifies the files that MANIFEST does not list, as crash leftovers or as unrelated files (`strangers`). Without a
- * readable MANIFEST, no `.run` file is called a leftover, because any of them may hold live data.
+ * Finds the files that MANIFEST does not list. `leftovers` come from a crash; `strangers` do not belong to the store.
+ * If MANIFEST is unreadable, any `.run` file may hold live data, so none of them counts as a leftover.
  */
 function othersOf(
   folder: string,

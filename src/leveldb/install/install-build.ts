@@ -12,9 +12,8 @@ const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * The files of an installed snapshot get larger and larger, so that there are few of them. A file's size limit is the total
- * size of the earlier files divided by this number, but at least `tableBytesMax`. For example, 3 GB take about 110 files if
- * `tableBytesMax` is 8 MiB.
+ * Keeps the number of files low when a large snapshot is installed. Each file may grow to 1/32 of the total size of the
+ * earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8 MiB, 3 GB take about 110 files.
  */
 const filePartOfAll = 32;
 
@@ -42,8 +41,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number among the received versions that overwrite an older received version. The install fails
-   * unless this number is above the history floor: a correct sender leaves out old versions that nobody can read.
+   * The lowest sequence number at which a received version was overwritten by a newer one. It must be above the oldest
+   * readable sequence number. Otherwise the sender has sent a version that nobody can read, and the install fails.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;
@@ -90,9 +89,10 @@ export class InstallBuild {
   }
 
   /**
-   * Writes queued rows into files for about 4 ms. Once `finish` was called and all rows are written, returns the state
-   * passed to `finish`; until then, undefined. Throws DecodeError for damaged rows, after which only `abandon` may be
-   * called.
+   * Writes queued rows into files for about 4 ms. Returns undefined until `finish(state)` was called and all rows are
+   * written. Then returns that `state`.
+   *
+   * If a row is damaged, throws DecodeError. After that, call only `abandon`.
    */
   work(): InstallState | undefined {
     const untilMs = this.#env.monotonicMs() + sliceMs;

@@ -11,8 +11,8 @@ const chunkBytes = 1 << offsetBits;
 /** Size of an arena's first chunk. It is smaller than later chunks, so that a store with few writes uses little memory. */
 const firstChunkBytes = 16 * 1024;
 /**
- * When an entry does not fit into the current chunk and is larger than this, it gets a dedicated chunk, and the current
- * one stays in use. So at most this many bytes are wasted at the end of a chunk.
+ * An entry may not fit into the rest of the current memory chunk. If the entry is larger than this, it gets its own chunk,
+ * and later entries still fill the current one. So at most this many bytes are wasted at the end of a chunk.
  */
 const sharedBytesMax = chunkBytes / 8;
 export const chunksMax = 1 << (32 - offsetBits);
@@ -70,8 +70,8 @@ export class Arena {
   }
 
   /**
-   * Whether the arena has used more than half of its `chunksMax` chunks, so the memtable should be sealed. The remaining
-   * half is headroom for writes that arrive before the seal.
+   * Whether the arena has used more than half of its `chunksMax` chunks. If so, the store should switch to a new memtable.
+   * The other half is a reserve for writes that arrive before the switch.
    */
   get isNearLimit(): boolean {
     return this.chunks.length > chunksMax / 2;

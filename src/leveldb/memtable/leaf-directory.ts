@@ -6,8 +6,8 @@ export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 
 /**
- * Speeds up the binary search over the leaves of a memtable's index. It caches `directoryKeyBytes` bytes of each leaf's
- * first key, padded with zeros, in one array that is small enough for the CPU cache. Most comparisons need only this array.
+ * Speeds up the binary search over the leaves of a memtable's index. One array holds the start of each leaf's first key:
+ * `directoryKeyBytes` bytes, padded with zeros. The array fits into the CPU cache, and most comparisons need nothing else.
  */
 export class LeafDirectory {
   #words = new Uint32Array(keyWords);
@@ -30,7 +30,7 @@ export class LeafDirectory {
     writeWords(this.#words, leaf * keyWords, key, skipped);
   }
 
-  /** Sets the search key for later calls of `compare`. Ignores the first `skipped` bytes, the prefix common to all keys. */
+  /** Sets the key that `compare` searches for. All keys share their first `skipped` bytes, so those bytes are ignored. */
   lookFor(key: Bytes, skipped: number): void {
     writeWords(this.#wanted, 0, key, skipped);
   }

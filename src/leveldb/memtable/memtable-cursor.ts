@@ -7,8 +7,8 @@ import type { Memtable } from "./memtable.ts";
 import type { Place } from "./memtable-index.ts";
 
 /**
- * A cursor over a snapshot of a memtable. `stamp` must come from `Memtable.pin`. The cursor ignores versions written after
- * that call, and versions above `sequence`. Later writes do not move the cursor.
+ * A cursor over a snapshot of a memtable. Call `Memtable.pin` first, and pass its result as `stamp`. The cursor ignores
+ * versions written after that call, and versions with a sequence number above `sequence`. Later writes do not move it.
  */
 export class MemtableCursor implements Cursor {
   readonly #memtable: Memtable;
@@ -105,7 +105,7 @@ export class MemtableCursor implements Cursor {
   }
 
   seek(target: Bytes): void {
-    // Versions of a key sort from new to old, so searching for version Infinity lands before all versions of `target`.
+    // Go to the position before all versions of `target`. Newer versions sort first, so search for version Infinity.
     this.#go(this.#memtable.index.placeOf(target, Infinity, Infinity));
     this.#settleForward();
   }
@@ -125,7 +125,7 @@ export class MemtableCursor implements Cursor {
     this.#settleBackward();
   }
 
-  /** Moves to the newest visible version of the key. If the key has none, moves to the place after all its versions. */
+  /** Moves to the newest version of `key` that the snapshot can see. If there is none, moves past all versions of `key`. */
   #seekVisible(key: Bytes): void {
     this.#go(this.#memtable.index.placeOf(key, this.#stamp, this.#sequence));
   }
@@ -155,8 +155,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Like `#settleBackward`, but skips the search if the snapshot sees the current version. The cursor must be at the key's
-   * newest version or at a visible one, as it is after a forward move.
+   * Selects the newest version of the current key that the snapshot can see. The cursor must already be at that version or
+   * at the key's newest version. A forward move guarantees this.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);
@@ -164,7 +164,10 @@ export class MemtableCursor implements Cursor {
     else this.#settleBackward();
   }
 
-  /** Moves to the version of the current key that the cursor's snapshot sees. Sets `isBlind` if all versions are newer. */
+  /**
+   * Moves to the version of the current key that the cursor's snapshot sees. If all versions are newer than the snapshot,
+   * stays on the key and marks it as not visible (`isBlind`).
+   */
   #settleBackward(): void {
     const { index, memory } = this.#memtable;
     const address = index.at(this.#place);

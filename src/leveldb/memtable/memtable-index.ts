@@ -15,8 +15,9 @@ import type { EntryMemory } from "./memtable-entry.ts";
 const headBytes = 8;
 
 /**
- * A memtable's index in a form that can be posted to the worker thread. `slabs` holds the entry addresses. `leaves` has
- * three numbers per leaf, in key order: its slab, its position in that slab, and its entry count.
+ * A memtable's index in a form that can be posted to the worker thread. A slab is a buffer that holds the entry addresses of
+ * several leaves. `leaves` lists the leaves in key order, with three numbers for each: the index of its slab, its position
+ * in that slab, and its number of entries.
  */
 export interface IndexParts {
   readonly slabs: readonly SharedArrayBuffer[];
@@ -57,8 +58,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of the newest version of `key`, or -1. Ignores versions written after `stamp` (the memtable's write
-   * counter) or with a sequence number above `sequence`. Remembers the position for `insertFound` and `replaceFound`.
+   * Returns the address of the newest version of `key` at or below `sequence`, or -1. The memtable numbers its writes, and
+   * the search ignores those after number `stamp`. Remembers the position for `insertFound` and `replaceFound`.
    */
   find(key: Bytes, stamp: number, sequence: number): number {
     this.#seek(key, stamp, sequence);
@@ -77,8 +78,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Inserts the entry at `address` as the newest version of `key`. Must directly follow a `find` for the key's newest
-   * version, which determines the insert position.
+   * Inserts the entry at `address` as the newest version of `key`. Call `find` for the key's newest version directly before
+   * this method. The entry goes to the position where that search ended.
    */
   insertFound(key: Bytes, address: number): void {
     let leaf = this.#leaves[this.#leaf]!;
@@ -168,7 +169,7 @@ export class MemtableIndex {
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
   }
 
-  /** Turns a position just past the end of a leaf into the start of the next leaf, if any. Other positions are unchanged. */
+  /** If `place` is past the end of its leaf and a next leaf exists, returns the next leaf's start, otherwise `place`. */
   #normalized(place: Place): Place {
     if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return place;
     return { leaf: place.leaf + 1, place: 0 };
@@ -233,8 +234,11 @@ export class MemtableIndex {
   }
 
   /**
-   * Whether the entry at `address` has a key below `key`, or has the same key and a higher stamp or sequence number.
-   * The first `from` bytes of both keys must be equal, and are not compared. A shorter key counts as padded with zeros.
+   * Whether the entry at `address` sorts before (`key`, `stamp`, `sequence`). For equal keys, it does if its stamp (the
+   * memtable's write counter) or its sequence number is higher.
+   *
+   * The comparison skips the first `from` bytes, which must be equal in both keys. A shorter key counts as padded with
+   * zeros.
    */
   #isBefore(address: number, key: Bytes, from: number, stamp: number, sequence: number): boolean {
     const order = this.#memory.compareKey(address, key, from);
@@ -284,8 +288,8 @@ export class MemtableIndex {
     for (const each of [leaf, added]) {
       const [first, last] = [each.addresses[0]!, each.addresses[each.count - 1]!];
       const shared = this.#memory.sharedWith(first, this.#memory.key(last), Infinity);
-      // The keys in each half may now share a longer prefix. Adopt it only if it is at least two bytes longer, because
-      // `#share` must reread every key in the leaf.
+      // After the split, the keys of a leaf may share a longer prefix. To change the prefix, `#share` must reread every key
+      // of the leaf. So change it only if it grows by at least two bytes.
       if (shared > each.shared + 1) this.#share(each, shared);
     }
     this.#leaves.splice(this.#leaf + 1, 0, added);

@@ -32,7 +32,7 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/** `MemtablePool` keeps 1 byte of index memory per 4 bytes of keys and values. The ratio is chosen for small values. */
+/** `MemtablePool` keeps 1 byte for indexes per 4 bytes for keys and values. This ratio suits memtables with small values. */
 const leavesPart = 1 / 4;
 
 /**
@@ -52,7 +52,7 @@ export class MemtablePool {
     this.leaves = new LeafPool(bytesMax * leavesPart);
   }
 
-  /** Leaves most of the pooled memory to the garbage collector. Keeps enough for one small memtable. */
+  /** Releases most of the pool's memory to the garbage collector. Keeps enough for one small memtable. */
   shrink(): void {
     this.chunks.shrinkTo(restingBytes);
     this.leaves.shrinkTo(restingBytes * leavesPart);
@@ -73,7 +73,7 @@ export class Memtable {
   readonly #versioned: VersionedRange | undefined;
   #entries = 0;
   #stamp = 0;
-  /** For each open iterator or snapshot, the write counter (`#stamp`) at which it reads. In ascending order. */
+  /** Each open iterator or snapshot sees the writes up to a write number (`#stamp`). These are the numbers, lowest first. */
   readonly #pins: number[] = [];
   /** Scratch object for a key's metadata, reused by every put to avoid an allocation. */
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
@@ -99,8 +99,8 @@ export class Memtable {
   }
 
   /**
-   * Whether the memtable has used more than half of its address space or of its 32-bit write counter, and should be
-   * sealed. The remaining half is headroom for writes that arrive before the seal.
+   * A memtable's addresses and its write counter have 32 bits. Returns true when more than half of either range is used. The
+   * store should then switch to a new memtable. The other half leaves room for writes until the switch.
    */
   get isNearLimit(): boolean {
     return this.#arena.isNearLimit || this.#stamp > stampMax / 2;
@@ -111,10 +111,7 @@ export class Memtable {
     this.#stamp++;
   }
 
-  /**
-   * Sets a key to a value, and copies both. Requires a sequence number that is not lower than that of any earlier
-   * operation on the key.
-   */
+  /** Sets a key to a value, and copies both. `sequence` must be at least as high as in all earlier writes of the key. */
   put(key: Bytes, value: Bytes, sequence: number, lifetime?: Lifetime): void {
     const older = this.index.find(key, stampMax, Infinity);
     const life = older === -1 ? firstLife : this.#nextLife(older, sequence);
@@ -164,7 +161,9 @@ export class Memtable {
     return this.#stamp;
   }
 
-  /** Pins `stamp` once more, for another reader. `stamp` must come from `pin`, and must still be pinned. */
+  /**
+   * Lets one more reader keep the state that `pin` has preserved. `stamp` is the result of `pin`, and must still be pinned.
+   */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
     assert(place !== -1, "only a pinned stamp is pinned again");
@@ -234,8 +233,8 @@ export class Memtable {
   }
 
   /**
-   * Returns what a put inherits from the key's previous version: the creation revision and the number of writes so far.
-   * `older` is the address of that version. Several puts with the same `sequence` count as one write.
+   * Reads the key's creation revision and its number of writes so far, for a new put. They come from the key's previous
+   * version, at the address `older`. Several puts with the same `sequence` count as one write.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -13,7 +13,7 @@ export interface Cursor {
   readonly isValid: boolean;
   /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
-  /** The current key. Reading the current row, or stepping from it, requires `isValid`. Seeking does not. */
+  /** The current key. While `isValid` is false, the caller may seek, but must not read a row or step to another one. */
   readonly key: Bytes;
   /** The sequence number of the version at the cursor. */
   readonly sequence: number;

@@ -24,15 +24,15 @@ export function valueIn(version: FoundVersion | undefined): Bytes | undefined {
 }
 
 /**
- * For records up to this size, the value is returned as a copy instead of a view (`subarray`). The JavaScript engine stores
- * such small arrays on its own heap, where creating a view is slower than copying.
+ * If a record has at most this many bytes, a read returns a copy of its value instead of a view (`subarray`). For such small
+ * arrays, the JavaScript engine needs less time to copy than to create a view.
  */
 const copiedBytesMax = 1000;
 const place = new ShownRow();
 
 /**
- * Returns a key's current value and metadata. `newestFirst` yields the key's newest version in each memtable and run,
- * and is consumed only until `created` and `count` are known. Returns undefined if the key is missing or deleted.
+ * Returns a key's current value and metadata, or undefined if the key is missing or deleted. `newestFirst` yields the key's
+ * newest version from each memtable and run. Reads older versions only as far as needed to compute `created` and `count`.
  */
 export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undefined {
   let newest: { -readonly [Field in keyof KeyRecord]: KeyRecord[Field] } | undefined;
@@ -70,7 +70,7 @@ export function versionIn(
 /** The memtables that wait for their flush, newest first. */
 type Sealed = readonly { readonly memtable: Memtable }[];
 
-/** Returns the value that `key` has outside the active memtable, if any. `runs` must be ordered newest first. */
+/** Looks up `key` in the sealed (immutable) memtables, and then in `runs`, which must be ordered newest first. */
 export function valueBelow(sealed: Sealed, runs: readonly Run[], key: Bytes): Bytes | undefined {
   for (const { memtable } of sealed) {
     const address = memtable.find(key);

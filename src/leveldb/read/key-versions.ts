@@ -30,10 +30,11 @@ interface NewestInLayer extends Life {
 }
 
 /**
- * Iterates over the versions of one key, newest first, back to the one that was current at the history floor.
+ * Iterates over the versions of one key, newest first. Ends with the version that was current at the oldest readable
+ * sequence number.
  *
- * Skips a deletion if the store retains no older value of the key. A merge may drop such a deletion at any time, and the
- * result must be the same before and after the merge.
+ * If the store has no value older than a deletion, a merge may drop that deletion at any time. The iterator skips such
+ * deletions, so that a merge cannot change the result.
  *
  * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
@@ -42,14 +43,17 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
   readonly #key: Bytes;
   readonly #bounds: VersionBounds;
   readonly #closed: (versions: KeyVersions) => void;
-  /** One cursor per memtable or run with unread versions of the key, newest first. Created by the first `next`. */
+  /**
+   * One cursor for each memtable or run that has unread versions of the key. The newest comes first. Undefined until the
+   * first call of `next`.
+   */
   #cursors: Cursor[] | undefined;
   /**
-   * For each cursor, the key's creation and version count according to all older memtables and runs. Example: a memtable has
-   * counted 2 puts of the key, and the older runs have 3. So the newest put is version 5.
+   * Each cursor reads one memtable or run. Its entry here sums up all older ones: when the key was created, and how many
+   * puts it has had. Example: a memtable has 2 puts of the key, and the older runs have 3. So the newest put is version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
-  /** Deletions that are held back until an older put of the key is found. Without such a put, they are never returned. */
+  /** The iterator returns a deletion only if it also finds an older put of the key. Until then, the deletions wait here. */
   readonly #waiting: KeyVersion[] = [];
   readonly #ready: KeyVersion[] = [];
   #previous = Infinity;

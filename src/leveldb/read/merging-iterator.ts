@@ -18,12 +18,12 @@ export interface ShownState {
 }
 
 /**
- * Iterates over the keys of a store as of the iterator's creation, unaffected by later writes, flushes and merges. Call a
- * seek method first, and `close` afterwards to release memory and files.
+ * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
+ * Call a seek method first. Call `close` at the end, to release memory and files.
  *
- * It merges one cursor per memtable and run. Every cursor that has the current key is positioned on it, and the newest
- * one with a visible version supplies the value. If none has a visible version, the key is treated as deleted. All other
- * cursors are ahead in the direction of travel, so a change of direction must reposition them.
+ * Each memtable and each run has one cursor. All cursors that have the current key stand on that key. The newest one with a
+ * visible version provides the value. If none has a visible version, the key counts as deleted. The other cursors are
+ * already past the key, so they must move when the iterator changes direction.
  */
 export class MergingIterator {
   readonly #view: View;
@@ -167,8 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns when the current key was created, and how many versions it has had. `newest` may count only the versions in the
-   * memtable or run that `current` reads, so this method adds the versions from older memtables and runs.
+   * Returns when the current key was created, and how many versions it has had. `newest` has these numbers from the newest
+   * memtable or run with the key. If they are incomplete, this method adds the versions from older memtables and runs.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();
@@ -205,8 +205,8 @@ export class MergingIterator {
   }
 
   /**
-   * Invalidates the iterator and rethrows. A failed move leaves the cursors out of step, so going on could return stale
-   * values.
+   * Makes the iterator invalid, and rethrows. After a failed move, only some of the cursors may have moved. If the iterator
+   * continued, it could return outdated values.
    */
   #fail(error: unknown): never {
     this.#current = undefined;

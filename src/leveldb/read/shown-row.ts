@@ -18,7 +18,10 @@ export class ShownRow implements MutableLife {
   count = 0;
   lease: string | undefined;
   expires: number | undefined;
-  /** Internal to the store: whether `created` and `count` are final. If not, they may depend on older memtables or runs. */
+  /**
+   * Internal to the store. If false, `created` and `count` are not final: older memtables or runs may hold earlier puts of
+   * the key.
+   */
   isComplete = false;
 
   /** Compares this row's key with `key`, as `compareBytes` does. */

@@ -8,7 +8,7 @@ import type { Run } from "../run/run.ts";
 import { RunCursor } from "../run/run-cursor.ts";
 import type { Cursor } from "./cursor.ts";
 
-/** A memtable as of one moment. Readers ignore the writes after `stamp`, the write counter that `Memtable.pin` returned. */
+/** A memtable at one moment. `stamp` is its write counter at that moment (`Memtable.pin`). Readers ignore later writes. */
 export interface PinnedMemtable {
   readonly memtable: Memtable;
   readonly stamp: number;

@@ -89,8 +89,8 @@ export class Rebuild {
   }
 
   /**
-   * Merges all runs into one with the newest value of each key, and deletes the merged files. Never call this after
-   * `takeRuns`: it would delete the store's original files, which a repair must keep.
+   * Merges all runs into one, keeps only the newest value of each key, and deletes the input files. Never call this after
+   * `takeRuns`: the inputs would then include the store's original files, which a repair must not delete.
    */
   keepNewest(): void {
     const files = filesOf(this.#manifest);

@@ -42,8 +42,8 @@ export class RepairFiles {
   static begin(disk: Disk, folder: string, least: number): RepairFiles {
     const number = disk.list(folder).reduce((most, name) => Math.max(most, numberIn(name) + 1), least);
     const files = new RepairFiles(disk, folder, number);
-    // If MANIFEST is missing, create an empty one, because `undo` needs an old MANIFEST to rename over the new one. A later
-    // repair treats an empty MANIFEST like a missing one.
+    // `undo` cancels a repair by putting the old MANIFEST back, so an old one must exist. If it is missing, create an empty
+    // one. A later repair treats an empty MANIFEST like a missing one.
     if (!disk.exists(manifestPath(folder))) replaceFile(disk, folder, manifestName, emptyBytes);
     disk.open(files.#markerPath, "create").close();
     files.#sync();
@@ -63,8 +63,8 @@ export class RepairFiles {
   }
 
   /**
-   * Durably writes the report and the new MANIFEST, and removes the repair's marker. Call `setAside` on the old MANIFEST
-   * first.
+   * Ends the repair: durably writes the report and the new MANIFEST, and then deletes the marker file `REPAIRING-N`.
+   * The caller must first rename the old MANIFEST with `setAside`.
    */
   commit(manifest: Manifest, report: string): void {
     // `replaceFile` also syncs the folder, so the renaming of the old MANIFEST is durable before the new one is written.

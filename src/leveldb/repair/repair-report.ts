@@ -36,14 +36,14 @@ export interface Losses {
   readonly isManifestLost: boolean;
   readonly damagedFiles: readonly DamagedFile[];
   readonly lostWrites: readonly LostWrites[];
-  /** Write-ahead log files with bad sectors. If these sectors held the log's last writes, `lostWrites` cannot list them. */
+  /** The write-ahead log files with bad sectors. If the end of the log is unreadable, `lostWrites` may be incomplete. */
   readonly unreadableLogFiles: readonly string[];
 }
 
 export interface RepairReport extends Losses {
   /** False if the repair has found no damage, and has changed nothing. */
   readonly isChanged: boolean;
-  /** The repair keeps each file that it has replaced, unchanged, under one of these new names. No store reads them. */
+  /** The new names of the original files that the repair has replaced. They are unchanged, and the store ignores them. */
   readonly keptFiles: readonly string[];
   /** The human-readable report. A repair that changes the store also saves it in the store's folder. */
   readonly text: string;

@@ -84,8 +84,8 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   // Without MANIFEST, it is unknown which writes reached the table files, so replay the log from its beginning.
   if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
   if (isManifestLost) rebuild.keepNewest();
-  // Set aside every table file that the new MANIFEST omits. Otherwise the next open would delete such a file, although
-  // it may hold rows that this repair could not recover.
+  // The next open deletes each table file that the new MANIFEST does not list. Such a file may hold rows that this repair
+  // could not recover. So keep the file under another name.
   const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
   const replaced = [
     manifestName,

@@ -35,8 +35,8 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Somebody may have overwritten this file, wholly or partly, with a file of the same name from another store. The foreign
-  // blocks have valid checksums, but the footer then disagrees with MANIFEST or with the blocks. If so, salvage nothing.
+  // Somebody may have overwritten all or part of this file with a file of the same name from another store. Block checksums
+  // do not detect that. So if the footer does not match MANIFEST or the blocks, recover no rows.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -79,8 +79,8 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
 }
 
 /**
- * Decodes the last block as the file's footer; undefined if that fails. `isMixed` means that some blocks come from another
- * file: every block is present and valid by itself, but together they do not match the footer's overall checksum.
+ * Decodes the last block as the file's footer. Returns undefined if that fails. If all blocks are present and valid, but the
+ * footer's checksum over them does not match, some blocks come from another file. `isMixed` is then true.
  */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;

@@ -12,7 +12,7 @@ export interface AgingBytes {
   readonly bytes: number;
 }
 
-/** An `AgingCounter` keeps at most this many groups of byte counts. When there are more, it joins neighbouring groups. */
+/** `AgingCounter` is a histogram of bytes by sequence number. Above this many buckets, it joins neighbouring buckets. */
 const groupsMax = 16;
 
 export class AgingCounter {
@@ -32,8 +32,8 @@ export class AgingCounter {
       return;
     }
     group.bytes += bytes;
-    // Keep the highest `floor`. Example: if one row becomes garbage at history floor 17 and another at 20, both count as
-    // garbage from 20 on, when a merge can drop them both.
+    // A group counts as garbage only when all its rows are garbage, so keep the highest `floor`.
+    // Example: rows that become garbage at the sequence numbers 17 and 20 both count from 20 on.
     if (floor > group.floor) group.floor = floor;
   }
 

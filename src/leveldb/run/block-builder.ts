@@ -125,8 +125,8 @@ export class BlockBuilder {
   }
 
   /**
-   * Estimates how many uncompressed bytes fit into a block, given that the first `count` rows compressed to `stored`
-   * bytes.
+   * The first `count` rows took `stored` bytes after compression. From this ratio, estimates how many uncompressed bytes fit
+   * into a block.
    */
   #fittingBytes(count: number, stored: number): number {
     const blocks = Math.min(packedBlocksMax, (aimedFill * this.#plainBytesOf(count)) / stored);

@@ -24,8 +24,8 @@ export class BlockCache {
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
   /**
-   * The buffer of the block in each cache slot. The cache reuses the buffer after evicting the block. Undefined if reuse is
-   * unsafe, for example because a caller of `get` may still hold the block.
+   * For each slot, the buffer that holds its block. The next block in the slot may overwrite this buffer. Undefined if the
+   * buffer must not be overwritten, for example because `get` has given the block to a caller.
    */
   readonly #pages: (Bytes | undefined)[];
   /** For each cache set, the slot (0 to 3) to evict next. */
@@ -65,8 +65,8 @@ export class BlockCache {
   }
 
   /**
-   * Decides after a cache miss whether to cache the block. Returns a buffer to read the block into, or undefined if it
-   * should not be cached. Reuses the evicted block's buffer if possible, because discarded buffers would pile up as garbage.
+   * Call after a cache miss. If the block should be cached, returns a buffer to read it into. Otherwise returns undefined.
+   * Reuses the buffer of an evicted block if possible, so that unused buffers do not pile up until a garbage collection.
    */
   admit(file: number, block: number): Bytes | undefined {
     if (this.#sets === 0) return undefined;
@@ -79,8 +79,8 @@ export class BlockCache {
   }
 
   /**
-   * Caches the block `rows`. `page` is the block's buffer, from `admit`. Omit `page` if you keep using `rows`: the cache
-   * reuses that buffer after evicting the block.
+   * Caches the block `rows`. `page` is the block's buffer, which `admit` has returned. When the cache evicts the block, it
+   * may overwrite `page` with another block. So omit `page` if you keep using `rows`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);
@@ -121,7 +121,7 @@ export class BlockCache {
   }
 }
 
-/** Returns the memory cost of a cached block: at least one page, because a small block is a view into a page buffer. */
+/** Returns the bytes of memory that a cached block uses. Even a small block occupies a buffer of one whole page. */
 function memoryOf(rows: RowBlock): number {
   return Math.max(rows.bytes.length, pageBlockBytes);
 }

@@ -40,8 +40,8 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * All keys of the file have the same first `#shared` bytes. `#heads` holds the next four bytes of each separator (the key
-   * that divides two blocks), to speed up searches.
+   * All keys of the file begin with the same `#shared` bytes. A separator is a key that divides two blocks. For each
+   * separator, `#heads` holds the four bytes after the common prefix. Comparing these first makes a search faster.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
@@ -91,8 +91,8 @@ export class BlockIndex {
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
     let to = this.blocks - 1;
-    // How many leading bytes `key` shares with the separators just below and just above the search range. Every separator
-    // in between matches `key` in min(sharedBelow, sharedAbove) leading bytes, so comparisons skip those bytes.
+    // `key` shares `sharedBelow` leading bytes with the index key just below the search range, and `sharedAbove` with the
+    // one just above. The index is sorted, so all keys in between share the shorter prefix. Comparisons skip that prefix.
     let sharedBelow = this.#shared;
     let sharedAbove = this.#shared;
     while (from < to) {
@@ -131,8 +131,9 @@ export function sharedBytesOf(a: Bytes, b: Bytes): number {
 }
 
 /**
- * Returns a short key that separates two blocks: at or after `last`, which ends one block, and before `first`, which
- * begins the next. If `last` equals `first` (the key's versions span both blocks), returns that key.
+ * `last` is the last key of a block, and `first` is the first key of the next block.
+ * Returns a short separator, with `last` <= separator < `first`. If both keys are equal (two versions of one key), returns
+ * that key.
  */
 export function separatorOf(last: Bytes, first: Bytes): Bytes {
   const limit = Math.min(last.length, first.length);

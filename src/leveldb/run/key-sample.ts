@@ -63,16 +63,16 @@ export function decodeSample(reader: ByteReader): KeySample {
 }
 
 /**
- * Estimates which fraction of the files' bytes is garbage (`part`, 0 to 1). Garbage is what no read at or after
- * `historyFloor` needs: old tombstones, and versions that a newer file has overwritten.
+ * Estimates how much of the files is garbage: tombstones and overwritten versions that no read needs any more.
+ * `historyFloor` is the oldest readable sequence number. The estimate sees only the newest version of a key in each file.
  *
- * The estimate is based on `samples` distinct keys. It sees only the newest version of a key in each file.
+ * Returns `part`, the garbage's fraction of all bytes (0 to 1), and `samples`, the number of distinct keys examined.
  */
 export function estimateGarbage(
   newestFirst: Iterable<FileSample>,
   historyFloor: number,
 ): { part: number; samples: number } {
-  /** For each key hash, the next newer file that has the key. The loop visits the files from newest to oldest. */
+  /** Maps each key hash to the file in which the loop last saw it. The loop visits the files from newest to oldest. */
   const newer = new Map<number, FileSample>();
   let garbage = 0;
   let total = 0;

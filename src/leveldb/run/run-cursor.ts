@@ -198,8 +198,9 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the current key's newest version at or below `#sequence`. If there is none, the cursor does not move, and
-   * `isBlind` is true. The cursor must start on the key's newest version, or already be at or below `#sequence`.
+   * Skips the versions of the current key that are newer than the snapshot (`#sequence`). If all versions are newer, the
+   * cursor does not move, and `isBlind` is true. The cursor must start on the key's newest version, or on a version that is
+   * not newer than the snapshot.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;
@@ -214,8 +215,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * The cursor is on the oldest version of a key. Moves it to the key's newest version at or below `#sequence`. If all
-   * versions are too new, the cursor stays where it is, and `isBlind` is true.
+   * The cursor must start on the oldest version of a key. Moves it to the newest version that the snapshot (`#sequence`) can
+   * see. If all versions are too new, the cursor does not move, and `isBlind` is true.
    */
   #settleBackward(): void {
     if (this.#block === undefined || this.isBlind) return;
@@ -244,8 +245,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the first row at or after (`target`, `sequence`) in one file of the run, `parts[at]`. If that file has no such
-   * row, moves to the start of the next file.
+   * Searches the run's file `parts[at]`. Moves to the first row that sorts at or after the key `target` with the sequence
+   * number `sequence`. If the file has no such row, moves to the start of the next file.
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
     const { table } = this.#run.parts[at]!;

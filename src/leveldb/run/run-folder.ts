@@ -154,8 +154,8 @@ export class RunFolder {
   }
 
   /**
-   * Switches to the MANIFEST of a state installed from another store. Unlike `follow`, it also closes the files of
-   * unfinished flushes and merges, which the install has made obsolete.
+   * Switches to `manifest` after a copy of another store has replaced this store's content. Unfinished flushes and merges
+   * are now useless. So, unlike `follow`, this method also closes their files.
    */
   replace(manifest: Manifest): void {
     this.follow(manifest);
@@ -231,8 +231,8 @@ export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (lin
 }
 
 /**
- * Removes a store's files, and leaves unrelated files alone. MANIFEST goes last, because otherwise a crash could leave
- * runs without a MANIFEST, and `storeExists` would report them as damage.
+ * Removes a store's files, and keeps all other files. Removes MANIFEST last. Otherwise a crash could leave table files
+ * without a MANIFEST, and the store would look damaged.
  */
 export function removeStore(disk: Disk, folder: string): void {
   for (const name of disk.list(folder)) if (isRunName(name)) disk.remove(`${folder}/${name}`);

@@ -7,8 +7,9 @@ import type { RowSource } from "./row-stream.ts";
 import type { Table } from "./table.ts";
 
 /**
- * Reads the rows of a run in order, with one file open at a time. Skips the rows before each file's `from` key, which a
- * merge has already moved to another run. A row's bytes survive one call of `advance`; the second call may overwrite them.
+ * Reads the rows of a run in order, with one file open at a time. In each file it starts at the key `from`, if set, because
+ * a merge has already moved the earlier rows to another run.
+ * A row's bytes stay valid after one call of `advance`. The second call may overwrite them.
  */
 export class RunSource implements RowSource {
   isValid = true;

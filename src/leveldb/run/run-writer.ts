@@ -19,7 +19,7 @@ export interface BuiltFile {
 export interface RunWriterOptions {
   readonly folder: string;
   readonly nextNumber: () => number;
-  /** The store's option `dropped`: the key prefix of the rows that are discarded together with old history. */
+  /** The key prefix of temporary rows. The store may discard such a row once it is older than the kept history. */
   readonly dropped: DroppedRows | undefined;
   readonly layout: TableLayout;
   /** Called for each file when it is complete. */

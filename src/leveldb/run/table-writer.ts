@@ -42,8 +42,8 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` is the option `LevelDBOptions.dropped`. The writer counts the bytes of the
-   * rows that match this option, because a later merge may free them.
+   * `number` is the file's number. `dropped` gives the key prefix of temporary rows (`LevelDBOptions.dropped`). The writer
+   * counts the bytes of these rows, because a later merge may free them.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
@@ -90,8 +90,8 @@ export class TableWriter {
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");
     const index = this.#builder.finish();
-    // `#aging` has counted uncompressed bytes. Scale them by the compression ratio to make them comparable with file
-    // sizes.
+    // `#aging` has counted the uncompressed bytes that later merges can free. Multiply these counts by `shrunk` to estimate
+    // the bytes on disk.
     const shrunk = this.#bytes / this.#builder.plainBytes;
     const dataBlocks = this.#blocks;
     this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));

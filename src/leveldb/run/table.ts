@@ -53,8 +53,8 @@ export class Table {
   #holders = 1;
 
   /**
-   * Opens the file with a reference count of 1. `released` is called after the last `release` has closed it. Throws
-   * CORRUPTION if the file does not match `file`, its entry in MANIFEST.
+   * Opens the table file with a reference count of 1. The last `release` closes it and then calls `released`.
+   * `file` is the table's entry in MANIFEST. Throws CORRUPTION if the file on disk does not match that entry.
    */
   constructor(
     tables: Tables,
@@ -111,7 +111,7 @@ export class Table {
     return row && { sequence: row.sequence, record: keptBytes(row, row.keyEnd) };
   }
 
-  /** Like `get`, but copies nothing. The next read of any table may overwrite the row. Use `keptBytes` to keep its bytes. */
+  /** Like `get`, but returns a pointer into a buffer that any table's next read may overwrite. `keptBytes` saves the row. */
   find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     try {
       const row = this.#find(key, sequence, fillCache);
@@ -284,8 +284,8 @@ export class Table {
 }
 
 /**
- * Returns the bytes of a row from the offset `start` to its end, in memory that later reads do not overwrite. A row larger
- * than a page needs no copy, because its buffer is never reused.
+ * Returns the bytes from the offset `start` to the end of the row. Copies them, because a later read may reuse the buffer.
+ * If they are larger than a page, skips the copy: such a large buffer is never reused.
  */
 export function keptBytes({ bytes, recordEnd }: RowPointer, start: number): Bytes {
   const isLarge = recordEnd - start > pageBytes;

@@ -72,8 +72,9 @@ function freeRanges(runs: readonly RunSize[]): MergeRange[] {
 }
 
 /**
- * Finds the longest group of similarly sized runs (see `largestPart`) that starts at index `from`. Returns the index
- * after its last run; undefined if no such group has at least `mergeRunsMin` runs.
+ * Finds the longest group of runs that starts at index `from` and is worth merging. The group needs at least `mergeRunsMin`
+ * runs, and no run may have more than `largestPart` of the group's bytes. Returns the index after the group's last run, or
+ * undefined if there is no such group.
  */
 function similarUntil(runs: readonly RunSize[], from: number, limit: number): number | undefined {
   let total = 0;

@@ -1,8 +1,8 @@
 /**
- * Merges sorted sources of rows (memtables or runs) into one stream, without doing I/O itself. It keeps the newest
- * version of each key, and the older versions that historical reads may need.
+ * Merges sorted sources of rows (memtables or runs) into one stream. It does no I/O itself. It keeps the newest version of
+ * each key, and the older versions that historical reads may need.
  *
- * A record's version count (record.ts) may cover only its own source, so the merge also adds up the counts of each key.
+ * Each record says how many versions its key has had. A source may count only its own, so the merge adds up the counts.
  */
 import { type Bytes, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -24,14 +24,14 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
-   * True if the merge includes the store's oldest run. No older versions exist elsewhere, so the merge can drop tombstones
-   * that hide no retained version, and can mark each record as `isComplete`.
+   * True if the merge includes the store's oldest run, so no older versions exist elsewhere. The merge can then drop a
+   * tombstone if no older version of that key remains. It can also mark each record's count of puts as complete.
    */
   readonly isBottom: boolean;
   /**
-   * The oldest sequence number at which the store can still be read. The merge drops versions that were overwritten at or
-   * before this number, so Infinity drops all old versions. If the range `versioned` is set, the merge also drops all old
-   * versions of the keys outside that range.
+   * The oldest sequence number at which the store can still be read. If a version was overwritten at or before this number,
+   * the merge drops it. Infinity drops all old versions.
+   * If the key range `versioned` is set, keys outside it keep no old versions at all.
    */
   readonly historyFloor: number;
 }
@@ -59,7 +59,7 @@ class HeapEntry {
     if (source.isValid) this.note();
   }
 
-  /** Caches the first eight bytes of the source's current key in `high` and `low`. Requires `source.isValid`. */
+  /** Caches the first eight bytes of the source's current key, for fast comparisons. Requires `source.isValid`. */
   note(): void {
     const { bytes, keyStart, keyEnd } = this.source;
     this.high = headOf(bytes, keyStart, keyEnd);
@@ -77,19 +77,20 @@ interface NewestInLayer extends MutableLife {
 
 /** The state of merging one key that has several versions. Merging them may take several calls of `step`. */
 interface OpenKey {
-  /** A copy of the key being merged. The merge's inputs overwrite their own buffers as they advance. */
+  /** The key being merged. It is a copy, because an input may overwrite its buffer when it moves to the next row. */
   readonly key: Bytes;
   /** The merge keeps the versions that reads at or above this sequence number can see. Infinity keeps only the newest. */
   readonly floor: number;
   /**
-   * `below[n]` combines the key's `created` and `count` (see record.ts) from all sources older than source n. The merge adds
-   * it to the records of source n, which may not count those older versions.
+   * `below[n]` says when the key was created and how many versions it has, according to all sources older than source n.
+   * Example: source n has counted only its own 2 versions, and `below[n]` has 3. The merge then writes the count 5.
    */
   readonly below: (NewestInLayer | undefined)[];
   /** The sequence number of the last version that was merged. Newer versions are merged first. */
   previous: number;
   /**
-   * The sequence numbers of the key's pending tombstones. The merge writes them only if it keeps an older value of the key.
+   * The sequence numbers of the key's tombstones that the merge has read but not written. The merge writes them only if it
+   * also keeps an older value of the key.
    */
   readonly waiting: number[];
 }
@@ -130,8 +131,8 @@ export class Merge {
   }
 
   /**
-   * Merges versions of one key into `sink`, and returns how many it consumed. A key with many versions takes several calls:
-   * see `isBetweenKeys`. Throws DecodeError if a record is damaged. The merge must not be done yet.
+   * Merges versions of one key into `sink`, and returns how many versions it read. A key with many versions takes several
+   * calls: see `isBetweenKeys`. Throws DecodeError if a record is damaged. Do not call this after the merge is done.
    */
   step(sink: RowSink): number {
     if (this.#open !== undefined) return this.#continueKey(sink, this.#open);
@@ -176,7 +177,8 @@ export class Merge {
   }
 
   /**
-   * Whether the row can be discarded because its key starts with `dropped.prefix` and it is older than the history floor.
+   * Whether the merge may discard this row as temporary. Its key must start with `dropped.prefix`, and it must be older than
+   * `historyFloor`, the oldest sequence number that can still be read.
    */
   #isDropped(bytes: Bytes, keyStart: number, keyEnd: number, sequence: number): boolean {
     const { dropped, historyFloor } = this.#rules;
@@ -189,8 +191,8 @@ export class Merge {
   }
 
   /**
-   * Prepares to merge a key that has several versions. The arguments describe the newest version, which came from source
-   * number `layer`. No other source may have advanced past a version of this key.
+   * Prepares to merge a key that has several versions. The arguments describe the newest version, from source number
+   * `layer`. Every other source that has the key must still be at its first row for that key.
    */
   #openKey(
     layer: number,
@@ -255,8 +257,8 @@ export class Merge {
   ): void {
     const { previous, waiting } = open;
     if (sequence > previous) throw new DecodeError("an older layer holds a newer version of a key");
-    // This version was overwritten at sequence number `previous`. If that is at or below the history floor, no read can
-    // see this version any more.
+    // A newer version replaced this one at sequence number `previous`. No read uses a sequence number below `open.floor`. So
+    // if `previous` <= `open.floor`, no read can see this version.
     const isSeen = previous === Infinity || (sequence < previous && previous > open.floor);
     open.previous = sequence;
     if (!isSeen || this.#isDropped(open.key, 0, open.key.length, sequence)) return;

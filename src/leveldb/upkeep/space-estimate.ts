@@ -8,16 +8,17 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * A large store with too much garbage throttles writes, so that merges can catch up. A store is large if it has at least
- * this many sampled keys (one key in 256 is sampled), or `agedBytesToThrottleMin` bytes of obsolete versions.
+ * A store with too much garbage slows down writes, so that merges can catch up. Only a large store does this. It needs at
+ * least `samplesToThrottleMin` sampled keys (the sample has one key in 256), or `agedBytesToThrottleMin` bytes of obsolete
+ * versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
 
 export interface SpaceEstimate {
-  /** Size of all files, divided by the size of the versions that reads can still see. 1 means no garbage. */
+  /** Space amplification: the size of all files divided by the size of the readable data. 1 means no garbage. */
   readonly ratio: number;
-  /** Whether the store is large enough that flushes should wait for merges when `ratio` is too high. */
+  /** True for a large store. If such a store has too much garbage (`ratio`), its flushes wait for merges. */
   readonly isThrottling: boolean;
 }
 
@@ -32,8 +33,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
   let hidden = part * (total - aging);
   if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // With a single run, no rows are hidden by a newer run. Ignore the sampled estimate, whose error could trigger endless
-  // merges.
+  // `hidden` estimates the bytes that newer runs have overwritten. With one run, the true value is 0. A wrong estimate could
+  // make the store merge that run again and again.
   if (runs.length <= 1) hidden = 0;
   return {
     ratio: total / Math.max(total - aged - hidden, 1),
@@ -42,8 +43,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Estimates the bytes of overwritten rows when there are too few sampled keys. Assumes the worst case, that all runs have
- * the same keys. Everything outside the largest run then counts, except versions that are kept as history.
+ * Estimates the bytes of overwritten rows when too few keys were sampled. Assumes the worst case: all runs have the same
+ * keys. So it treats all rows outside the largest run as garbage, except the versions that are kept as history.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

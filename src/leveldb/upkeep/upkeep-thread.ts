@@ -16,8 +16,8 @@ import {
 } from "./upkeep-messages.ts";
 
 /**
- * An immutable memtable that waits to be flushed. `sequence` and `applied` are the store's last sequence number and last
- * applied log entry at the time of sealing.
+ * An immutable memtable that waits for its flush. The other fields describe the store when the memtable became immutable
+ * (was sealed). `sequence` is the last sequence number, and `applied` is the last applied log entry.
  */
 export interface Sealed {
   readonly memtable: Memtable;
@@ -39,8 +39,9 @@ export interface UpkeepThreadOptions extends UpkeepOptions {
 }
 
 /**
- * The store's handle on its worker thread, which flushes memtables and merges runs. It starts the thread on first use,
- * sends it work, and applies its reports. A sealed memtable stays readable here until its run is in MANIFEST.
+ * Connects the store to its worker thread, which flushes memtables and merges runs. This class starts the thread on first
+ * use, sends it work, and applies the results. It keeps each sealed (immutable) memtable readable until MANIFEST lists the
+ * memtable's run.
  */
 export class UpkeepThread {
   readonly runs: RunFolder;
@@ -178,7 +179,7 @@ export class UpkeepThread {
     if (this.#compacted.push(range) === 1) this.#send({ kind: "compact", range });
   }
 
-  /** Blocks until all compactions queued by `beginCompaction` are done. Throws as `finishFlushes` does. */
+  /** Blocks until all compactions queued by `beginCompaction` are done. Throws if the worker fails or hangs. */
   finishCompactions(): void {
     this.#waitWhile(() => this.isCompacting);
   }

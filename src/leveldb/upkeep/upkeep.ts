@@ -41,11 +41,11 @@ import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from 
 const keysPerStepMax = 1_000_000;
 /** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
-/** Replaces `spaceRatioBusy` while there are few writes. It is lower, because merging then delays only a few writes. */
+/** While writes are rare, all runs are merged when file size / live data exceeds this. Merging then delays few writes. */
 const spaceRatioResting = 1.1;
 /**
- * Throttles writes while the store has too much garbage. For each byte flushed, merges must process this many bytes before
- * the next flush.
+ * Slows down writes while the store has too much garbage (obsolete rows). After a flush of N bytes, the next flush waits
+ * until merges have processed N times this many bytes.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -76,7 +76,7 @@ export class Upkeep implements WorkerService {
   #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
   #nextNumber = 0;
-  /** The sampled keys of each file in MANIFEST, by file number. They are used to estimate the store's garbage. */
+  /** A sample of the keys of each file in MANIFEST, by file number. Used to estimate how much space merges can free. */
   readonly #samples = new Map<number, FileSample>();
   readonly #flushes: Flush[] = [];
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
@@ -133,9 +133,7 @@ export class Upkeep implements WorkerService {
     return this.#hasFailed ? "idle" : pace;
   }
 
-  /**
-   * Cancels the running flush, merge step and install. Files that they leave behind are removed when the store next opens.
-   */
+  /** Cancels any running flush, merge step and snapshot installation. The next `open` removes their leftover files. */
   end(): void {
     this.#flush?.build.abandon();
     this.#flush = undefined;
@@ -218,8 +216,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: [source],
-      // With no runs on disk, this flush writes the oldest run and may drop tombstones (`isBottom`). No other run can
-      // appear before it finishes.
+      // If the disk has no runs, there are no older values to hide, so this flush may drop tombstones (`isBottom`).
+      // No other run can appear during the flush.
       rules: this.#rules(this.#known.runs.length === 0, flush.historyFloor),
       tableBytesMax: this.#options.tableBytesMax,
       keysMax: Infinity,
@@ -263,7 +261,7 @@ export class Upkeep implements WorkerService {
     return true;
   }
 
-  /** Advances a `compactRange` request by one of the steps listed in compacted-range.ts. No merge may be running. */
+  /** Runs the next step of a `compactRange` request (see compacted-range.ts). Call it only while no merge is running. */
   #continueCompaction(compaction: Compaction): void {
     const { runs } = this.#known;
     if (compaction.hasMerge === true) {
@@ -308,8 +306,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: sources,
-      // Use the history floor that is saved in MANIFEST. If the merge used a higher, unsaved floor, a crash would
-      // restore the lower one, and reads could ask for versions that the merge has dropped.
+      // The merge drops the history before `historyFloor`. Use the floor that is saved in MANIFEST, because a crash restores
+      // that floor. With a higher floor, the merge could drop versions that reads need after the crash.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
@@ -372,8 +370,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // Count this step's work towards `#mergeFirstBytes`, which holds up the next flush. `readBytes` alone may be 0, because
-    // it counts only the input files that were read to their end.
+    // The next flush waits until merges have processed `#mergeFirstBytes` more bytes, so subtract this step's bytes.
+    // `readBytes` counts only fully read files and may be 0. So use the written bytes if they are more.
     const writtenBytes = bytesOf(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;
@@ -473,7 +471,7 @@ export class Upkeep implements WorkerService {
     this.end();
     this.#flushes.length = 0;
     this.#mergeFirstBytes = 0;
-    // The install has cancelled all merges. Restart a pending `compactRange` request on the new content.
+    // Replacing the content cancels all merges. So a pending `compactRange` request must start again.
     this.#compaction &&= { range: this.#compaction.range };
     const parts = incoming.outputs.map(({ file }) => ({ file, from: undefined }));
     const runs = parts.length === 0 ? [] : [{ id: this.#nextNumber++, parts }];

@@ -61,8 +61,8 @@ interface Applicant {
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * Earlier boots (process starts) of the peer that members remember, by boot id. The peer has yet to confirm that its data
-   * folder lists them. A folder that lacks one is a copy or was rolled back.
+   * Members remember these earlier boots (process starts) of the peer. The peer must still confirm that its data folder
+   * lists each one. If one is missing, the folder is a copy or was rolled back. The map's key is the boot id.
    */
   readonly toProve: Map<string, Boot>;
   /** The members that have not yet replied to the `ask-member` request about this peer. */
@@ -76,12 +76,12 @@ interface NodeProcesses {
   /** The one process of this peer whose Raft messages are accepted. */
   admitted: ProcessStart | undefined;
   applicant: Applicant | undefined;
-  /** This peer's newest process that waits to be checked. Its turn comes when the check of `applicant` ends. */
+  /** This node checks one process of the peer at a time (`applicant`). `next` is the newest one that waits for a check. */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Earlier boots (process starts) of the peer that this node heard of when the peer was already admitted. The peer must
-   * still find these boots in its data folder, to prove that the folder was not rolled back.
+   * This node may learn of a peer's earlier boots (process starts) after it has accepted the peer. These boots wait here
+   * until the peer confirms that its data folder lists them. A missing boot shows that the folder was rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
 }
@@ -116,7 +116,7 @@ export class Admission {
     return refused?.bootId === bootId ? refused.text : undefined;
   }
 
-  /** Whether a process of the node was refused, and no process of the node has passed the checks since. */
+  /** Whether this node has refused a process of the peer `nodeId`, and has accepted no process of that peer since then. */
   isRefused(nodeId: NodeId): boolean {
     return this.#nodes.get(nodeId)?.refused !== undefined;
   }
@@ -140,7 +140,7 @@ export class Admission {
     this.#schedule();
   }
 
-  /** Returns a peer's last known boots, term and log index, from this node's own records and the replicated state. */
+  /** Returns the last known process starts, term and log index of a peer. Uses local records and the replicated state. */
   remembered(nodeId: NodeId): Remembered {
     const known = this.#options.memory.of(nodeId);
     return {
@@ -279,8 +279,8 @@ export class Admission {
   #askFolder(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     applicant.phase = "folder";
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-    // Stop accepting messages from the peer's previous process before checking the new one. Otherwise the previous
-    // process could acknowledge one more entry after the check, and the new one might lack it.
+    // Stop accepting messages from the peer's old process first. Then check that the new process has lost no data. Otherwise
+    // the old process could acknowledge one more entry after the check, and the new process might lack that entry.
     if (node.admitted !== undefined) this.#options.ended(nodeId);
     node.admitted = undefined;
     if (this.#passes(nodeId, node, applicant.start, this.remembered(nodeId), applicant.toProve))
@@ -288,8 +288,8 @@ export class Admission {
   }
 
   /**
-   * Asks the peer whether its data folder lists the earlier process starts in `toProve`. A missing one reveals a copied or
-   * rolled-back folder. Called repeatedly. Once the peer has confirmed them all, begins the phase `sync`.
+   * Asks the peer whether its data folder lists the peer's earlier starts (`toProve`). If one is missing, the folder is a
+   * copy or was rolled back. Called repeatedly. When the peer has confirmed all starts, begins the next phase of the check.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -320,7 +320,10 @@ export class Admission {
     this.#awaitMembers(nodeId, applicant);
   }
 
-  /** Asks `member` what it remembers of the node `about`. Returns false if the request cannot be sent. */
+  /**
+   * Asks `member` for the last boot, term and log index that it knows of the node `about`. Returns false if the request
+   * cannot be sent.
+   */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
     return boot !== undefined && this.#options.send(member, boot.id, { kind: "ask-member", nodeId: about });
@@ -336,14 +339,14 @@ export class Admission {
   }
 
   /**
-   * Called when the replicated state may have a new record of this peer's latest process start. Uses that record to recheck
-   * that the peer's data folder was not rolled back.
+   * The replicated state records each peer's latest process start. Call this when the record of `nodeId` may have changed.
+   * Uses the record to check again that the peer's data folder was not rolled back.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // If `boot` is newer than the one that this node knows, the peer has simply restarted. Skip the check: the new process
-    // is checked when it connects.
+    // If `boot` is a later start than the one that this node has accepted, the peer has restarted. Skip the check for a
+    // rolled-back data folder. This node checks the new process when that process connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -361,8 +364,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // The newly admitted peer may know that another node's data folder was rolled back, so ask it about the other nodes.
-    // Skip nodes that have not reached the phase `members`: `#askMembers` asks about them later.
+    // This peer may know that another node's data folder was rolled back, so ask it about the other nodes.
+    // Skip a node whose check has not reached the last phase (`members`). In that phase, `#askMembers` asks about it.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -371,8 +374,8 @@ export class Admission {
 
   #memberAnswered(from: NodeId, bootId: string, about: NodeId, remembered: Remembered): void {
     const node = this.#nodes.get(about);
-    // Trust only answers from an admitted process. Any other process may run on a copied data folder, and so may remember
-    // boots that never happened in this cluster.
+    // Ignore the answer unless the sender's process has passed this node's checks. An unchecked process may run on a copied
+    // data folder. It could then report boots (process starts) that never happened in this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
     if (applicant?.phase === "members") {
@@ -384,9 +387,10 @@ export class Admission {
   }
 
   /**
-   * Checks a peer's handshake (`start`) against what a member knows about the peer (`remembered`). If this reveals a copied
-   * or rolled-back data folder, refuses the peer's process and returns false. Otherwise adds to `toProve` the earlier
-   * process starts that the peer must still find in its folder.
+   * Compares a peer's handshake (`start`) with a member's records of that peer (`remembered`). If the peer's data folder
+   * turns out to be a copy or rolled back, refuses the peer and returns false.
+   *
+   * Otherwise adds the peer's earlier process starts to `toProve`. The peer must later confirm that its folder lists them.
    */
   #passes(
     nodeId: NodeId,

@@ -37,7 +37,9 @@ interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /** The latest values of `term` that this node has begun to write (`writtenTerm`) and has synced (`durableTerm`). */
+  /**
+   * `writtenTerm` is the last `term` that this node began to write to disk. `durableTerm` is the last one that is synced.
+   */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -56,8 +58,8 @@ const versionOldest = 1;
 /** The file named `admitted` consists of two slots of this many bytes. Writes alternate between the slots. */
 const slotBytes = 8192;
 /**
- * The maximum number of peers in the file `admitted`: twice the size of the largest cluster. This many records always fit
- * into `slotBytes`.
+ * The file `admitted` holds records of at most this many peers. That is twice the maximum number of members. The records
+ * always fit into `slotBytes`.
  */
 const nodesMax = 128;
 
@@ -73,7 +75,7 @@ export class BootMemory {
   #logBatch: number;
   /** Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. */
   #lastBatch: () => number = () => 0;
-  /** Pending callbacks of `whenDurable`. Each runs when `#durable`, the number of changes on disk, reaches `noted`. */
+  /** The waiting callbacks of `whenDurable`. Each one runs when the first `noted` changes are on disk. */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
@@ -90,8 +92,8 @@ export class BootMemory {
   }
 
   /**
-   * Opens the file. `failed` is called when a later write fails. Throws KvraftError: IDENTITY when the file is missing,
-   * FORMAT for an unknown version, and CORRUPTION when both slots are damaged.
+   * Opens the file `admitted`. If a later write fails, calls `failed`. Throws KvraftError: IDENTITY if the file is missing,
+   * FORMAT for an unknown version, and CORRUPTION if both copies of the data (slots) in the file are damaged.
    */
   static open(disk: Disk, folder: string, failed: (error: Error) => void): BootMemory {
     const slot = BootMemory.check(disk, folder);
@@ -128,16 +130,16 @@ export class BootMemory {
   }
 
   /**
-   * The serial number of a write to the Raft log that is known to have been synced, or 0. If the log lacks this write, it
-   * was rolled back or has lost files.
+   * The Raft log was synced at least up to the write with this number; 0 if unknown. A log without this write was rolled
+   * back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
   }
 
   /**
-   * Makes every later save of the file `admitted` record where the Raft log ends, so that a rollback of the log can be
-   * detected. `lastBatch` returns the serial number of the log's last synced write.
+   * From now on, each save also records the number of the Raft log's last synced write, which `lastBatch` returns. After a
+   * restart, the node uses this number to detect a log that was rolled back.
    */
   followLog(lastBatch: () => number): void {
     this.#lastBatch = lastBatch;

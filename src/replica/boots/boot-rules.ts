@@ -3,8 +3,8 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 /** A member keeps this record for each peer. The record shows whether the peer runs on a rolled-back data folder. */
 export interface Remembered {
   /**
-   * The peer's latest boot (process start) that passed this member's checks. Earlier boots need not be remembered: a data
-   * folder that lists this boot lists them too.
+   * The peer's latest boot (process start) that passed this member's checks. The latest one is enough: a data folder keeps a
+   * list of its boots, and a list with this boot also has the earlier ones.
    */
   readonly admitted: Boot | undefined;
   /** The peer's latest boot as recorded in the replicated state. */
@@ -18,16 +18,16 @@ export interface Remembered {
 export type BootProblem =
   /** A member remembers `boot`, a start of the peer's process, but the peer's data folder has no record of that start. */
   | { readonly kind: "boot"; readonly boot: Boot }
-  /** The peer started with a lower term or log index (`found`) than it is known to have reached before (`remembered`). */
+  /** The peer's term or log index has gone backwards: it was `remembered` before, but only `found` after a restart. */
   | { readonly kind: "term"; readonly remembered: number; readonly found: number }
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Checks a peer's handshake (`start`) against what a member knows about the peer. Returns a problem if the peer's data
- * folder turns out to be a copy or rolled back, otherwise undefined.
+ * Compares a peer's handshake (`start`) with a member's records of that peer. Returns a problem if they show that the peer's
+ * data folder is a copy or was rolled back, otherwise undefined.
  *
- * `start` holds the term and log index from when the peer's process started. If the member has already accepted this
- * process, it may have seen both grow since then. In that case they are not compared.
+ * `start` has the term and log index with which the peer's process started. If the member has already accepted this process,
+ * its records may be newer than `start`. So in that case a lower term or index is no problem.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;
@@ -39,7 +39,7 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
   return undefined;
 }
 
-/** Returns the earlier boots that a peer must find in its data folder to prove that the folder was not rolled back. */
+/** Returns the earlier boots (process starts) that a peer's data folder must list. A missing one shows a rollback. */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
   for (const boot of [admitted, replicated])

@@ -36,15 +36,15 @@ export interface MemberBootsOptions {
 }
 
 /**
- * The maximum size of each of `#waitNotices`, `#toldProcesses` and `#refusalNotices`. Without a limit, processes with
- * invented node ids could fill the memory or flood the log.
+ * To avoid repeating a notice or a log line, this node keeps sets of peer ids. Each set holds at most this many ids. Without
+ * a limit, processes with invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** A refused process has this many milliseconds to read the reason before its connections are closed. */
 const hangUpAfterMs = 100;
 /**
- * The interval, in ticks, at which this node saves the log indexes that peers have acknowledged. Saving more often would
- * slow down the syncs of the Raft log.
+ * This node remembers the log index that each peer has acknowledged, to detect a peer that was rolled back. It saves these
+ * indexes once in this many ticks. Saving more often would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 
@@ -66,7 +66,7 @@ export class MemberBoots {
   readonly #waitNotices = new Set<NodeId>();
   /** The peer processes, by boot id, that this node has refused and has already notified of the reason. */
   readonly #toldProcesses = new Set<string>();
-  /** The peers whose `refused` message has already caused a warning. Each peer causes only one warning. */
+  /** When a peer says that it refuses this process, this node logs a warning, but only once. This set holds those peers. */
   readonly #refusalNotices = new Set<NodeId>();
   /** Rate-limited loggers for warnings and for information, so that forged handshakes cannot flood the log. */
   readonly #warnings: RateLimitedLog;
@@ -101,8 +101,8 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Called when a peer's process connects. If it has failed the data folder checks, returns the refusal to send to it.
-   * Otherwise returns undefined, and the caller must then call `met`.
+   * Called when a peer's process connects. If its data folder is known to be a copy or rolled back, returns the refusal to
+   * send. Otherwise returns undefined, and the caller must report the connection with `met`.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -131,7 +131,7 @@ export class MemberBoots {
   /** Called when a peer has accepted this node's outgoing connection. Returns false if the caller must close it. */
   answered(nodeId: NodeId, start: ProcessStart | undefined): boolean {
     this.#refusedBy.delete(nodeId);
-    // A peer sends no `start` while it is still forming the cluster. Drop the connection; it will be dialled again.
+    // A handshake without `start` means that the peer is still forming the cluster. Disconnect, and dial again later.
     if (start === undefined) return false;
     const refusal = this.refusalOf(nodeId, start.boot.id);
     if (refusal === undefined) this.met(nodeId, start);
@@ -168,9 +168,9 @@ export class MemberBoots {
   /**
    * Returns true if a received message may go to Raft now. Returns false in two cases:
    *
-   * - The sending process is not admitted. The message is dropped.
-   * - The message grants a vote or acknowledges entries, and this node must first save the sender's term to disk. Then
-   *   `later` gets the message. The saved term lets this node detect a rollback of the sender's data folder.
+   * - The sending process has not passed the checks of admission.ts. The message is dropped.
+   * - The message grants a vote or acknowledges entries, and the sender's term is not on this node's disk yet. This node
+   *   saves the term, and then calls `later`. With the saved term, it can detect a rollback of the sender's data folder.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -191,10 +191,11 @@ export class MemberBoots {
   }
 
   /**
-   * Returns true if `message` may be sent now. A granted vote or an acknowledgement of entries must wait until this node has
-   * saved the receiver's term to disk. In that case, returns false, and passes the message to `later` after the save.
+   * Returns true if `message` may be sent now. Otherwise returns false, and passes the message to `later` when the wait is
+   * over.
    *
-   * The saved term lets this node detect a rollback of the receiver's data folder.
+   * Before this node grants a vote or acknowledges entries, it must save the receiver's term to disk. If the receiver later
+   * restarts with a lower term, this node then knows that the receiver's data folder was rolled back.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -206,8 +207,10 @@ export class MemberBoots {
   // ---- Periodic work ----
 
   /**
-   * Called after each turn of the driver's loop. A leader records how far each follower has acknowledged the log. If the
-   * replicated list of boots has changed, this node checks its peers again for rolled-back data folders.
+   * Called after each turn of the driver's loop. A leader records how far each follower has acknowledged the log.
+   *
+   * The replicated state lists the members' process starts (boots). If that list has changed, this node checks again whether
+   * a peer's data folder was rolled back.
    */
   turn(): void {
     const { raft, machine } = this.#options;
@@ -222,13 +225,13 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues the rollback checks of newly started peers, and saves what this node knows
-   * about its peers. When needed, a leader also proposes a command that records each member's latest boot.
+   * Called several times a second. Continues to check whether newly started peers have a rolled-back data folder. Saves this
+   * node's records of its peers. When needed, a leader also writes each member's latest start to the Raft log.
    */
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
-    // The leader records each member's latest start (boot) once per term, and again after it admits a peer's new process.
+    // The leader records the latest process start of each member: once per term, and when it accepts a peer's new process.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -308,8 +311,8 @@ export class MemberBoots {
   }
 
   /**
-   * Sends the reason for a refusal to the peer's process, and then disconnects that process. This node does not wait to be
-   * asked for the reason, because the peer may know only an outdated address of this node.
+   * Tells a peer's process why this node refuses it, and then disconnects that process. The peer may be unable to ask for
+   * the reason itself, because it may know only an old address of this node.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;

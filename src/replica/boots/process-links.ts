@@ -25,8 +25,8 @@ export interface AcceptedPeers {
 }
 
 /**
- * Sends messages to one process of a peer, identified by its boot id, over an incoming or outgoing connection. This works
- * even before the process is admitted to Raft (admission.ts).
+ * Sends messages to one process of a peer, over an incoming or outgoing connection. The boot id identifies the process. This
+ * works even before this node has checked the process and accepts its Raft messages (admission.ts).
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;

@@ -76,8 +76,10 @@ export class DataFolder {
   }
 
   /**
-   * Opens and verifies the Raft log. Later calls return the same log. To make room on a full disk, opening may drop the
-   * entries up to `applied`, so the store must have synced their changes.
+   * Opens and verifies the Raft log. Later calls return the same log.
+   *
+   * The store must already be durable up to the entry `applied`: to make room on a full disk, this call may drop the log up
+   * to that entry.
    */
   openLog(owner: LogOwner, applied: Applied = { index: 0, term: 0 }): Persister {
     const { segmentBytes, logTailEntries, logTailBytes } = this.#config.limits;
@@ -103,8 +105,8 @@ export class DataFolder {
    *
    * All founding nodes write the same entries: the list of members, and the highest feature level that they all support.
    *
-   * The entries start at index 1, or at index 2 in a restored cluster. There the backup acts as a snapshot at index 1, so a
-   * server that joins must first fetch a snapshot.
+   * The entries normally start at index 1. If the cluster was restored from a backup, the backup counts as a snapshot at
+   * index 1, and the entries start at index 2. So a server that joins such a cluster must first fetch a snapshot.
    */
   bootstrap(identity: Identity, done: (error?: Error) => void): void {
     const start = identity.origin === undefined ? undefined : restoredEntry;
@@ -160,7 +162,10 @@ export class DataFolder {
     return identity;
   }
 
-  /** Closes the files. On a clean shutdown (`isInOrder`), first records where the log ends, to detect a later rollback. */
+  /**
+   * Closes the files. On a clean shutdown (`isInOrder`), first records where the log ends. The next start can then detect
+   * whether the log was replaced by an older copy.
+   */
   close(isInOrder: boolean): void {
     try {
       if (isInOrder) this.memory.writeEnd();
@@ -352,8 +357,8 @@ function checkHasLog(disk: Disk, dataDir: string): void {
 /**
  * Checks the data folder of a server started with `--join`:
  *
- * - If the folder already belongs to a cluster, ignores `--join`, so that all servers can share one command line.
- *   A founding member logs this, in case the operator meant another cluster.
+ * - If the folder already belongs to a cluster, the server ignores `--join`. So all servers can share one command line. A
+ *   server that helped to form the cluster logs a note, because the operator may have meant another cluster.
  * - Otherwise throws if the server has begun to form a new cluster, or if the folder was restored from a backup.
  */
 function checkMayJoin(

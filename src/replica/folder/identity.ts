@@ -88,8 +88,8 @@ export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): I
 }
 
 /**
- * Returns the identity of a folder that no server has started on. It holds no node id, so copies of the folder become
- * different nodes.
+ * Returns the identity for a data folder that no server has used yet. The folder gets its node id only when a server starts
+ * on it. So each copy of the unused folder becomes a different node.
  */
 export function unstartedIdentity(
   state: "restoring" | "prepared",

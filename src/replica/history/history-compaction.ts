@@ -16,8 +16,8 @@ export interface HistoryCompactionOptions {
   /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
   readonly history: History;
   /**
-   * While the disk quota stays exceeded, the number of old revisions to keep (`history.revisions`) is treated as 0, so that
-   * deleting keys frees disk space soon.
+   * While disk usage stays over the quota, compaction uses 0 for `history.revisions`, the number of old revisions to keep.
+   * Deleting keys then frees disk space soon.
    */
   readonly quota?: { readonly staysExceeded: boolean };
   readonly machine: StateMachine;
@@ -27,15 +27,18 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/** The leader searches the store for revisions to compact this many times per minute (`History.leastMs`). */
+/** The leader looks for old revisions to discard this many times in each `History.leastMs`, which is one minute. */
 const looksPerLeast = 12;
-/** Readers can delay the compaction of a revision by at most this factor times `History.leastMs`: ten minutes in all. */
+/**
+ * Compaction waits for clients that still read an old revision. It waits at most this many times `History.leastMs`, which
+ * gives ten minutes.
+ */
 const heldLeasts = 10;
-/** Once the history exceeds its size limit (`History.bytes`) by this factor, even revisions in use are compacted. */
+/** If the history grows to this many times its size limit, the leader compacts even revisions that clients still read. */
 const heldBytesFactor = 2;
 /**
- * For its first 30 s (this fraction of `History.leastMs`), a new leader treats all revisions as in use. Until the clients
- * have reconnected, the leader cannot know which revisions they are reading.
+ * A new leader does not know which revisions the clients are reading until they reconnect. So at first it treats all
+ * revisions as in use. This phase lasts `newLeaderLeasts * History.leastMs`, which is 30 s.
  */
 const newLeaderLeasts = 0.5;
 
@@ -58,7 +61,7 @@ export class HistoryCompaction {
   #leading = { term: 0, sinceMs: 0 };
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
-  /** The value of `compactRevision` when `#freeSpace` last requested a memtable flush, and the time of that request. */
+  /** The last memtable flush that `#freeSpace` requested: the oldest readable revision at that moment, and the time. */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: HistoryCompactionOptions) {
@@ -68,8 +71,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Sets `revisionInUse` in an outgoing heartbeat reply, so that the leader keeps the oldest revision that this node's
-   * clients are reading. Does nothing at feature level 1, which has no such field.
+   * Adds `revisionInUse` to an outgoing heartbeat reply: the oldest revision that this node's clients are reading. This asks
+   * the leader to keep that revision. At feature level 1 the field does not exist, and the method does nothing.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;
@@ -120,8 +123,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Flushes the memtable after a history compaction, at most once in `history.leastMs`. The store can free old values
-   * only after a flush has saved the new `compactRevision`, and an idle store would not flush for a long time.
+   * After a history compaction, the store can free the old values only once a flush has saved the new `compactRevision`. An
+   * idle store rarely flushes, so this method requests a flush, at most once in `history.leastMs`.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;
@@ -153,8 +156,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Returns the oldest revision that clients are reading on each follower. Skips followers that have been silent for
-   * `History.leastMs`: they may have stopped or left the cluster.
+   * Returns one revision per follower: the oldest one that its clients still read. Skips a follower that has not reported
+   * for `History.leastMs` (one minute), because it may have stopped or left the cluster.
    */
   #followersInUse(): number[] {
     const { raft, clock, history } = this.#options;

@@ -10,7 +10,10 @@ const parts = 8;
 export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #partMs: number;
-  /** A ring buffer with one slot per `#partMs` of time: the lowest revision that clients read then, or Infinity. */
+  /**
+   * A ring buffer with one slot for each period of `#partMs`. A slot holds the lowest revision that clients read in its
+   * period, or Infinity if they read none.
+   */
   readonly #lowest = new Float64Array(parts).fill(Number.POSITIVE_INFINITY);
   #part = 0;
 

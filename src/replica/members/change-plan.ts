@@ -42,8 +42,8 @@ function standingOf(members: Members, { nodeId }: NamedMember): Standing {
 }
 
 /**
- * Returns an error text if the request names a node in two of its lists, for example to promote and to remove it.
- * Otherwise returns undefined. One list may name the same node twice.
+ * Returns an error text if the request asks for two different changes of one node, for example to promote and to remove it.
+ * Otherwise returns undefined. The request may repeat the same change.
  */
 function namedTwice(members: Members, { promote, remove, replace }: ChangeMembers): string | undefined {
   const same = replace.find((pair) => pair.old.nodeId === pair.new.nodeId);

@@ -76,14 +76,17 @@ export class KnownMembers {
     return this.#applied.removed.map(({ nodeId }) => nodeId).filter((nodeId) => !wasRemoved(before, nodeId));
   }
 
-  /** Adds the sender of a snapshot to the nodes that this node dials. Returns whether the sender or its address is new. */
+  /** Makes this node also connect to `source`, the sender of a snapshot. Returns whether its id or its address is new. */
   dialSource(source: PeerAddress): boolean {
     const isNew = this.#source?.nodeId !== source.nodeId || this.#source.address !== source.address;
     this.#source = source;
     return isNew;
   }
 
-  /** Undoes `dialSource`. Called once a snapshot is installed: its list of members now determines which peers to dial. */
+  /**
+   * Forgets the snapshot's sender, which `dialSource` added to the peers to dial. Call after the snapshot is installed. From
+   * then on, the snapshot's list of members says which peers to dial.
+   */
   forgetSource(): void {
     this.#source = undefined;
   }

@@ -29,12 +29,11 @@ export interface MemberAddressesOptions {
 }
 
 /**
- * Chooses the address at which this node dials each member: normally the one in the list of members, or a newly discovered
- * one if the member has moved. A node may have separate addresses for peers and for clients. Methods deal with the peer
- * address unless their name says `client`.
+ * Chooses the address at which this node dials each member. Normally this is the address in the list of members. If the
+ * member has moved, it is the newly discovered address. A node may have one address for peers and another for clients. A
+ * method uses the address for peers, unless its name contains `client`.
  *
- * A member is known by its id, because addresses may change hands: two members may swap them, or a new node may take
- * the address of a dead one.
+ * Only the id identifies a member. Two members may swap addresses, or a new node may take the address of a dead one.
  */
 export class MemberAddresses {
   readonly #options: MemberAddressesOptions;
@@ -86,7 +85,7 @@ export class MemberAddresses {
       .flatMap((name) => parseAddress(name) ?? []);
   }
 
-  /** Records that a peer was found at `address`: it announced that address in a handshake, or answered a dial to it. */
+  /** Records that a peer is at `address`. The peer announced this address in a handshake, or this node reached it there. */
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);
     if (member === undefined || address === undefined || address === this.#own) return;
@@ -123,9 +122,11 @@ export class MemberAddresses {
   }
 
   /**
-   * Returns the addresses at which to search for members that may have moved; none if all members are connected.
-   * These are all addresses in the settings and the member list, except the ones that this node has or already dials.
-   * This node's former address can be among them, because another member may have moved there.
+   * A member that is not connected may have moved. Returns the addresses at which to search for it, or none if all members
+   * are connected.
+   *
+   * The addresses come from the settings and the member list. This node skips its current address, and those that it already
+   * dials. It does not skip its former address, because another member may have moved there.
    */
   #places(): readonly Address[] {
     const { members, listed, nodeId, isMet } = this.#options;

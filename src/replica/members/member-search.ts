@@ -14,7 +14,7 @@ export interface MemberSearchOptions {
   readonly met: (nodeId: NodeId, address: string) => void;
 }
 
-/** Milliseconds between two rounds of the search. In each round this node dials all addresses that `places` returns. */
+/** To find members that have moved, this node dials all addresses from `places`. It repeats that at this interval, in ms. */
 const everyMs = 500;
 
 /**

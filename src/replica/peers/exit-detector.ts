@@ -38,7 +38,7 @@ export class ExitDetector {
     this.#nodeId = nodeId;
   }
 
-  /** Called when an established connection to the peer was lost. Pass the results of the next dials to `hasExited`. */
+  /** Starts the detection when a connection to the peer is lost. Then redial, and pass each result to `hasExited`. */
   lost(): void {
     this.#untilMs = this.#clock.monotonicMs() + detectMsMax;
   }
@@ -71,7 +71,7 @@ export class ExitDetector {
 }
 
 /**
- * The detection gives up this many ms after the connection was lost. By then a reachable machine would have responded, and
- * the election timeout has passed anyway.
+ * After a connection is lost, this node tries for this many ms to find out whether the peer's process has exited. More time
+ * would not help: a reachable machine has responded by then, and the election timeout has passed.
  */
 const detectMsMax = 1000;

@@ -45,13 +45,15 @@ export interface PeerOptions {
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
-   * Whether the peer's process has passed the data folder checks in admission.ts. Raft messages are sent only to processes
-   * that have. Defaults to true.
+   * Whether the peer's process has passed the checks for a copied or rolled-back data folder (admission.ts). Only then does
+   * this node send Raft messages to it. Default: true.
    */
   readonly isAdmitted?: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Called when a peer refuses this node because this node's data folder is a copy or was rolled back. `isFinal` is true if
-   * the peer is a leader that has committed an entry in its term. One such refusal can be enough to stop this node.
+   * Called when a peer refuses this node, because this node's data folder is a copy or was rolled back.
+   *
+   * If the peer leads and has committed an entry in its term, `isFinal` is true. A single refusal with `isFinal` can stop
+   * this node.
    */
   readonly refusedBy?: (nodeId: NodeId, isFinal: boolean, text: string) => void;
   /**
@@ -134,8 +136,8 @@ export class Peer {
   }
 
   /**
-   * Sends a message at once to the peer process that `bootId` identifies, even if it has not passed the checks in
-   * admission.ts. Returns false if that process is not connected, or the send queue is full.
+   * Sends a message at once to the peer's process with the id `bootId`. Works even before this node has checked that process
+   * for a copied or rolled-back data folder. Returns false if the process is not connected, or the send queue is full.
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;
@@ -143,7 +145,7 @@ export class Peer {
     return true;
   }
 
-  /** Closes each established connection to this peer if `matches` returns true for the boot id of the remote process. */
+  /** Closes the established connections to the peer processes that `matches` selects. A `bootId` identifies a process. */
   hangUp(matches: (bootId: string) => boolean, text: string): void {
     for (const purpose of ["control", "bulk"] as const) {
       if (!this.#isVerified[purpose] || !matches(this.#boots[purpose])) continue;
@@ -250,8 +252,8 @@ export class Peer {
     const isGone = purpose === "control" && this.#exitDetector.hasExited(failure);
     const { reply } = failure;
     this.#tell(failure.text);
-    // Report that the peer is not at this address, except after a hang-up or a reply from the peer itself. Even a refusal
-    // from the peer proves that the address is right.
+    // Report that the peer was not found at this address. There are two exceptions. A reply from the peer itself proves that
+    // the address is right. A connection that closes before any reply ("hang-up") proves nothing.
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);

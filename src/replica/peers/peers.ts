@@ -72,7 +72,7 @@ export class Peers {
     return this.#peers.get(nodeId)?.isMet === true;
   }
 
-  /** Whether the outgoing control connection to `nodeId` leads to the process identified by `bootId`. */
+  /** Whether the outgoing connection for urgent messages leads to the peer process with the id `bootId`. */
   isDialled(nodeId: NodeId, bootId: string): boolean {
     return this.#peers.get(nodeId)?.isDialled(bootId) ?? false;
   }
@@ -122,7 +122,7 @@ export class Peers {
     for (const peer of this.#peers.values()) peer.flush();
   }
 
-  /** Closes the connections for good. Resolves when all of them are closed, also those of former peers. */
+  /** Closes the connections permanently. Resolves when all of them are closed, including those to former peers. */
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const [nodeId, peer] of [...this.#peers]) this.#drop(nodeId, peer);

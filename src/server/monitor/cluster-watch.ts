@@ -1,7 +1,7 @@
 import type { Clock } from "../../env/clock.ts";
 import type { Replica } from "../../replica/replica.ts";
 
-/** A missing leader or unreachable member is logged after this many ms. A normal election or restart takes less time. */
+/** Warn if there is no leader, or a member is unreachable, for this many ms. A normal election or restart is shorter. */
 const absentMsMax = 5_000;
 
 /** Counts leader changes. Warns once per outage if the cluster stays without a leader or a member stays unreachable. */
@@ -13,8 +13,8 @@ export class ClusterWatch {
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * Maps each unreachable peer to the time when it went missing, in monotonic ms. The key `#replica` stands for a missing
-   * leader. After the warning is logged, the time is set to Infinity, so that the warning is not repeated.
+   * Maps each unreachable peer to the time when it went missing, in monotonic ms. While no leader is known, the map also has
+   * an entry for that, with `#replica` as its key. After a warning, the time becomes Infinity to prevent a second warning.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

@@ -11,7 +11,10 @@ export interface HealthCheck {
   readonly reason: string;
 }
 
-/** /readyz fails if this node's data may be staler than this many ms or two election timeouts, whichever is longer. */
+/**
+ * /readyz fails if this node's data may be more than this many ms out of date. If two election timeouts are longer, they are
+ * the limit instead.
+ */
 const ageMsMax = 5_000;
 /** /livez fails once the log or the store has been stalled for this many ms, because a restart is then worth trying. */
 const hopelessStallMs = 60_000;

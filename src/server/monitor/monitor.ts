@@ -77,8 +77,8 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    // Report no offset if the cluster's wall clock was never set (`wallOffsetMs` is 0), or if this node is not ready:
-    // without a leader, that clock stands still.
+    // Report the offset only if the cluster's wall clock is usable. It must have been set (`wallOffsetMs` is not 0). And
+    // this node must be ready, because the clock stops while there is no leader.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);

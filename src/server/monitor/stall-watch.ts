@@ -54,8 +54,8 @@ export class StallWatch {
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
     } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
-    // An event loop stall also delays the pending log write, through no fault of the disk. So time the write from the end
-    // of that stall, unless the log was stalled before.
+    // A blocked event loop delays the log write, even on a healthy disk. So count only the time since the loop resumed. But
+    // if the log was already stalled at the last check, count from the start of the write.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);

@@ -191,8 +191,8 @@ export class ServerSecurity {
       const before = this.#problems.get(setting);
       const count = before?.text === error.message ? before.count + 1 : 1;
       this.#problems.set(setting, { text: error.message, count });
-      // A periodic reload logs an error only when it occurs for the second consecutive time. A single failure may just mean
-      // that the operator has replaced a certificate, but not yet its key.
+      // One failure may only mean that the operator has replaced a certificate, but not yet its key. So a periodic reload
+      // logs an error only when it gets the same error for the second time in a row.
       if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
       return false;
     }

@@ -66,8 +66,8 @@ export class AuditLog {
   }
 
   /**
-   * Returns a listener for the state machine that logs changes of users and denied commands. It logs only selected fields,
-   * so that no password hash or signing key reaches the file.
+   * Returns a listener for the state machine. The listener logs each change to the users, and each denied command. It logs
+   * only selected fields, so that no password hash or signing key reaches the file.
    */
   listenerFor(users: Users): UsersListener {
     return {

@@ -52,8 +52,8 @@ export class Gate {
 
   /** Returns the fields that identify the sender of a command. Call it right after `refusalOf` has permitted the command. */
   authorOf(login: Login | undefined): Author {
-    // `nobody` has the `permissionRevision` 0. If authentication is enabled when the command is applied, that revision is
-    // outdated, so the state machine checks the permissions again.
+    // Authentication may be turned on before this anonymous command is applied. That is safe: `nobody` has
+    // `permissionRevision` 0, which is then outdated. So the state machine checks the permissions again.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,

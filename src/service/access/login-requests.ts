@@ -12,8 +12,8 @@ import type { Replies, ReplyTo } from "../replies.ts";
 import type { Logins } from "./logins.ts";
 
 /**
- * Returns the login under which a request runs, or undefined if it is anonymous. A client's request uses the login of its
- * connection. A user named in `head` is trusted only if a peer has forwarded the request.
+ * Returns the login of a request, or undefined if the request is anonymous. A client's request has the login of its
+ * connection. The request's header (`head`) can also name a user, but that counts only if a peer forwarded the request.
  */
 export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestHead): Login | undefined {
   if (context?.peer === undefined) return context?.login;
@@ -22,8 +22,8 @@ export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestH
 }
 
 /**
- * Maps RPC methods to request types for the permission check. Reads, writes and watches are not listed, because `KvService`
- * checks them. Any other unlisted method is refused.
+ * For each RPC method, the request type that the permission check uses. The server refuses a method that is not listed. The
+ * exceptions are reads, writes and watches: `KvService` checks their permissions.
  */
 export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],

@@ -29,7 +29,7 @@ export interface Origin extends Pick<Source, "remote"> {
   readonly certificateName?: string | undefined;
 }
 
-/** The result of a successful login. The protocol adapter attaches `login` to the client's later requests. */
+/** The result of a successful login. The server attaches `login` to the client's later requests. */
 export interface Admitted extends Grant {
   readonly login: Login | undefined;
 }
@@ -102,8 +102,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // A client with an expired login must get an error, not the answer for anonymous clients. So if there is a login, use
-      // the rule for `status` requests, which refuses expired logins.
+      // The rule `users-status` would treat an expired login as anonymous, but such a client must get an error. So check a
+      // client that has a login with the rule `status`, which refuses expired logins.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

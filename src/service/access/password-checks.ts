@@ -43,11 +43,14 @@ export class PasswordChecks {
   /** The queue of argon2id computations. The first one is running. */
   readonly #jobs: Job[] = [];
   /**
-   * Login attempts that wait for an earlier attempt with the same IP address and user name. If they were all accepted at
-   * once, an attacker could make many guesses before the first failure triggers the throttling.
+   * For each IP address and user name, only one password is checked at a time. Further login attempts wait here. Otherwise
+   * an attacker could send many guesses before the first failure slows the logins down.
    */
   readonly #following = new Map<string, PasswordAttempt[]>();
-  /** Throttles failed logins. Unknown names are tracked separately, so that a flood of them cannot evict real users. */
+  /**
+   * Counts failed logins, to delay further attempts. Unknown user names have their own table. Otherwise an attacker could
+   * fill the table with invented names, and so erase the counts of real users.
+   */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
    * Caches a fast, salted hash of each verified password, so that the next login can skip argon2id. A changed user gets a
@@ -90,8 +93,9 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // The queue is full, so forget the user's cached password digest. Otherwise an attacker could keep the queue full and
-      // guess without throttling: a wrong password would get "busy", and the right one would match the digest above.
+      // The queue of password checks is full. A wrong password now gets "busy", which does not count as a failed login. The
+      // right password would still match the cached digest, so an attacker could guess without delays. Delete the digest to
+      // prevent that.
       if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }

@@ -9,7 +9,7 @@ export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
  * A linearizable read that returns no data. Logins and new watches wait for it, so that this node checks them against the
- * newest permissions. One barrier serves a whole turn of the event loop.
+ * newest permissions. All that arrive in the same turn of the event loop share one barrier.
  *
  * The barrier fails if no leader answers, or if this node is far behind.
  */

@@ -59,8 +59,8 @@ export class ConfigurationChanges {
    */
   leaveJoint(): void {
     const { raft, driver, members } = this.#options;
-    // Raft refuses configuration changes during a leadership transfer. Whichever node leads afterwards proposes the final
-    // configuration.
+    // Raft refuses configuration changes during a leadership transfer, so wait. After the transfer, the old or the new
+    // leader completes the change.
     const mayChange = driver.isReady && raft.isSettled && !raft.isTransferring;
     if (mayChange && isJoint(members())) driver.changeConfiguration(encodeMembers(afterJoint(members())));
   }

@@ -75,9 +75,8 @@ export class Joins {
   /**
    * Returns why a join request is refused, or undefined if it is allowed.
    *
-   * A new server is refused while an active member has the same address or name, because that suggests a copied
-   * configuration file. An existing member, however, may move to another member's address: members are identified by node
-   * id.
+   * If a new server has the address or name of an active member, it is refused: its configuration file is probably a copy.
+   * An existing member may move to another member's address, because the node id identifies a member.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
     const { members, raft } = this.#options;
@@ -138,8 +137,8 @@ export function problemOfProfile({ address, peerAddress = address, name }: Profi
 }
 
 /**
- * A conflict: a joining server wants an address or name (`value`) that the member `owner` already has. `verb` and `what` are
- * words for the error message, for example "is at" and "address".
+ * A joining server wants an address or a name (`value`), but the member `owner` already has it. The error message uses the
+ * words in `verb` (such as "is at") and `what` (such as "address").
  */
 interface Taken {
   readonly owner: NodeId;

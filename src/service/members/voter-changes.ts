@@ -51,15 +51,15 @@ export class VoterChanges {
     return (id) => {
       if (id === nodeId) return true;
       const progress = raft.progress.get(id);
-      // `confirmedContext` is the last heartbeat round that the member has acknowledged. Test for an increase, not just a
-      // change, because it resets to 0 when the member's process exits.
+      // `confirmedContext` is the number of the last heartbeat round that the member has answered. It falls to 0 when the
+      // member's process exits. So only an increase proves that the member is alive.
       return progress?.isHeard === true && progress.confirmedContext > (before.get(id) ?? 0);
     };
   }
 
   /**
-   * Starts a membership change once enough members have responded (`#hasEnough`), so that the new configuration can commit.
-   * Refuses the change if those members seem to be down, or do not respond within `answerMsMax`.
+   * Starts a membership change. First waits to hear from a majority of the future voters, including each learner to promote.
+   * This shows that the change can commit. Refuses the change if they seem to be down, or are silent for `answerMsMax`.
    */
   start(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
     const { clock, replies } = this.#options;

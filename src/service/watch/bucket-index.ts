@@ -5,7 +5,10 @@ import { Bucket } from "./watcher.ts";
 /** Watchers are indexed by a key prefix of at most this many bytes. This bounds the cost of matching a changed key. */
 const prefixBytesMax = 128;
 
-/** All `Bucket`s of watchers whose key prefix has `length` bytes, indexed by the hash of the prefix. */
+/**
+ * A `Bucket` groups watchers with a common key prefix. A `Table` holds buckets whose prefix has `length` bytes, indexed by
+ * the hash of the prefix.
+ */
 interface Table {
   readonly length: number;
   /** True if a changed key must equal the watched key. False if it only has to begin with the watched prefix. */
@@ -24,8 +27,8 @@ export class BucketIndex {
   lastNumber = 0;
 
   /**
-   * Returns the bucket for a new watcher of `range`, and increments its `watcherCount`. If the bucket has to be created, it
-   * collects events from the revision `since` on.
+   * Watchers with the same key prefix share a bucket, which collects their events. Counts a new watcher of `range` in its
+   * bucket, and returns the bucket. A new bucket collects events from the revision `since` on.
    */
   join(range: KeyRange, since: number): Bucket {
     const { buckets, length } = this.#tableOf(range);
@@ -43,7 +46,7 @@ export class BucketIndex {
     if (table.buckets.size === 0) this.#tables.splice(this.#tables.indexOf(table), 1);
   }
 
-  /** Returns the buckets whose watchers may be interested in `key`, or undefined if there are none. */
+  /** Returns the groups of watchers (buckets) whose ranges may contain `key`. Returns undefined if there are none. */
   find(key: Bytes): Bucket[] | undefined {
     let found: Bucket[] | undefined;
     let hash = 0;

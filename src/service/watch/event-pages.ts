@@ -12,8 +12,8 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * A page of events that is at least a quarter full ends before the next revision that is a multiple of this number. So
- * watchers that start at revisions 5 and 20 may both continue at 128, and share all pages from there on.
+ * Watchers can share a page of events only if they are at the same revision. So a page at least a quarter full ends before
+ * the next revision that is a multiple of this number. Example: watchers that start at 5 and 20 may both continue at 128.
  */
 const alignedRevisions = 128;
 
@@ -38,9 +38,11 @@ export class EventPages {
   }
 
   /**
-   * Returns the next page of a watcher. `events` must contain all events of `watcher.bucket` from the watcher's position to
-   * the revision `upTo`. Returns undefined if the page needs a value that compaction has discarded. Throws a KvraftError
-   * when the store cannot be read.
+   * Returns the next page (batch of events) to send to a watcher. `events` must contain all events of the watcher's group
+   * (`watcher.bucket`), from the watcher's position to the revision `upTo`.
+   *
+   * Returns undefined if compaction has discarded a value that the page needs. Throws a KvraftError if the store cannot be
+   * read.
    */
   next(
     watcher: Watcher,
@@ -64,8 +66,9 @@ export class EventPages {
   }
 
   /**
-   * Caches the values of recent events before a compaction up to `revision` discards them. Otherwise watchers that are only
-   * slightly behind would fail with ErrCompacted. Goes from newest to oldest until its time or memory budget is spent.
+   * A compaction up to `revision` is about to discard old values. This method caches the values of recent events first, so
+   * that watchers that are slightly behind do not fail with ErrCompacted. It starts with the newest of the affected events,
+   * and stops at its time or memory limit.
    */
   preserve(revision: number): void {
     const { events } = this.#recent;
@@ -114,8 +117,8 @@ export class EventPages {
   }
 
   /**
-   * Returns `event` with its key's value from the store, and with the previous value if `withPrevious` is set. Returns
-   * undefined if a needed value is compacted away. With `isRecent`, caches the values for other watchers.
+   * Returns `event` with the value of its key. If `withPrevious` is true, adds the previous value, too. Returns undefined if
+   * compaction has removed a needed value. If `isRecent` is true, caches the values for other watchers.
    */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);

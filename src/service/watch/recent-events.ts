@@ -5,8 +5,8 @@ import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 
 /**
- * Creates a `KeptEvent` with a copy of `key`. `bucketCount`, the number of `Bucket`s that will refer to the event, is used
- * only to estimate its memory.
+ * Creates a `KeptEvent` with a copy of `key`. `bucketCount` says how many groups of watchers (`Bucket`) will refer to the
+ * event. It affects only the estimate of the event's memory use.
  */
 export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
   const record = kind === "put" ? "unread" : undefined;

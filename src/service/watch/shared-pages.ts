@@ -23,8 +23,8 @@ export class SharedPages {
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
-    // A page built for an up-to-date watcher (`isNewest`) usually has few events. Reuse it only briefly: a lagging watcher
-    // that received such small pages one by one would never catch up.
+    // If the cached page was built for an up-to-date watcher (`isNewest`), it usually has few events. A lagging watcher
+    // would never catch up with such small pages. So reuse the page only for `sharedMs`.
     return kept.step.isNewest && nowMs - kept.atMs > sharedMs ? undefined : kept.step;
   }
 
@@ -51,7 +51,7 @@ function isSame(a: Selection, b: Selection): boolean {
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&
-    // Treating a missing `end` as empty bytes is unambiguous, because a watch with an empty `end` cannot be opened.
+    // No watch can have an empty `end`. So empty bytes can safely stand for a missing `end`.
     equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

@@ -5,14 +5,14 @@ import { objectBytes, stretchBytes } from "./watch-limits.ts";
 import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
 
 /**
- * The events of a range of past revisions, read from the store and grouped by `Bucket`. Lagging watchers share one
- * `Stretch`, so 10,000 watches that resume together read the history only once.
+ * The events of a range of past revisions, read from the store and grouped by watched key prefix (`Bucket`). Watchers that
+ * are behind share one `Stretch`. So 10,000 watches that resume together read the history only once.
  */
 export class Stretch {
   /** The last revision whose events were loaded. */
   readonly upTo: number;
   readonly #from: number;
-  /** The number of the newest `Bucket` when this object was created. `#events` has no events for newer buckets. */
+  /** `#events` covers only the watcher groups (`Bucket`s) up to this number. Later groups were created after this object. */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();
 

@@ -22,13 +22,13 @@ export const objectBytes = 128;
  * events with short keys.
  */
 export const stretchBytes = 256 * 1024;
-/** Before a compaction discards old values, the server spends about this many ms at most to cache them for watchers. */
+/** Before a compaction discards old values, the server caches them for watchers. It stops after about this many ms. */
 export const preserveMs = 10;
-/** How often `Watches.sweep` cleans up, in ms. A cached event is dropped when it is one to two such intervals old. */
+/** `Watches.sweep` runs at this interval, in ms. It drops a cached event after one to two intervals. */
 export const sweepEveryMs = 1_000;
 /**
- * Idle watchers get a progress report with the current revision on every fifth `Watches.sweep`. Without these reports, a
- * client that reconnects might resume from a revision that is already compacted.
+ * On every fifth `Watches.sweep`, the server sends the current revision to idle watchers. After a reconnect, a client
+ * resumes from the last revision that it knows. Without these reports, that revision might already be compacted.
  */
 export const sweepsPerProgress = 5;
 /**

@@ -136,7 +136,7 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // Copying a large page is slow. Do it now, while the time still counts against the watches' time limit (`watchTurnMs`).
+    // Copying a large page to the connection is slow. Do it now, so that the time counts against the limit `watchTurnMs`.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -145,8 +145,8 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // End the watch if its page of events is too large for a frame. Only one watch is affected, because large pages are
-    // never shared. The server keeps the watch paused until the client closes it.
+    // If the page of events does not fit into a frame, end the watch. Watches never share a large page, so `ids` has only
+    // one id. The server keeps the watch paused until the client closes it.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

@@ -6,14 +6,17 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type Linked, LinkedList } from "../../lib/linked-list.ts";
 import type { Asker, RefusalFacts } from "../caller.ts";
 
-/** Receives the events of one watch. A protocol adapter makes one for each watch. Its methods must not call the service. */
+/** Receives the events of one watch, and passes them on to the client. Its methods must not call back into the service. */
 export interface WatchSink extends Asker {
   /**
-   * Receives the next page (batch) of events. The first page has no events. After a page with events, the next page comes
-   * only after `Watches.resume`. Several watches may get the same object, so that an adapter can encode it once.
+   * Receives the next page (batch) of events. The first page has no events. After a page with events, the watch pauses until
+   * `Watches.resume`. Several watches may get the same `page` object, so it needs to be encoded only once.
    */
   page(page: EventPage): void;
-  /** Answers `Watches.askProgress`. Always follows a page, whose `upTo` is the revision that the watch has reached. */
+  /**
+   * Answers `Watches.askProgress`. A call of `page` always comes first: its `upTo` is the revision that the watch has
+   * reached.
+   */
   progress(): void;
   /** Called when the service refuses or terminates the watch. The sink gets no further calls. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;
@@ -52,8 +55,8 @@ export interface Position {
   /** The oldest revision that may still have events to send to the watcher. */
   readonly revision: number;
   /**
-   * How many events of `revision` to skip, because earlier pages covered them. 0 unless a page ended inside `revision`.
-   * Events of the `Bucket` that this watcher filters out count too.
+   * If a page ended in the middle of `revision`, the next page skips this many events of that revision. Otherwise 0.
+   * The number counts all events of the watcher's group (`Bucket`), even those that this watcher does not receive.
    */
   readonly passed: number;
 }
@@ -76,7 +79,7 @@ export class Watcher implements Linked<Watcher>, Position {
   isPaused = false;
   /** False until the watch has got its first page. */
   hasBegun = false;
-  /** Whether the watcher's last page brought it up to date: no newer event was waiting when that page was built. */
+  /** True if no newer event was waiting when the server built the last page (batch of events) for this watcher. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

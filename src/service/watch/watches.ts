@@ -108,11 +108,11 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Opens a watch that starts at the revision `from`. This node need not have reached `from` yet: the client may come from
-   * a node that is further ahead.
+   * Opens a watch that starts at the revision `from`. This node need not have reached `from` yet: the client may come from a
+   * node that is further ahead.
    *
-   * `sink` gets the first page or a refusal at once, unless it must wait for a permission check. Returns undefined if the
-   * watch is refused at once.
+   * Sends the first page of events, or a refusal, to `sink`. That happens at once, unless the watch must wait for a
+   * permission check. Returns undefined if the watch is refused at once.
    */
   open(sink: WatchSink, selection: Selection, from: number): Watcher | undefined {
     const { source } = sink;
@@ -240,8 +240,11 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Periodic upkeep: drops old cached events, sends the current revision to idle watchers, and protects the revisions that
-   * lagging watchers still need from automatic compaction. Called several times a second.
+   * Does the periodic work when it is due. Called several times a second.
+   *
+   * - Drops old events from the cache.
+   * - Sends the current revision to idle watchers.
+   * - Protects revisions from automatic compaction while lagging watchers still need them.
    */
   sweep(): void {
     const { clock, machine, revisionsInUse } = this.#options;
@@ -282,8 +285,8 @@ export class Watches implements HistoryListener {
     try {
       this.#pages.preserve(revision);
     } catch (error) {
-      // Ignore a failed read of the store, so that the compaction can go on. A watcher that needs a value that `preserve`
-      // could not cache fails later with ErrCompacted.
+      // `preserve` could not read old values from the store. Ignore that, so that the compaction can go on. If a watcher
+      // needs one of these values later, it fails with ErrCompacted.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -303,8 +306,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Moves a bucket's idle watchers to the `#ready` queue, and advances their position to `revision`. This skips no event,
-   * because an idle watcher has already received all earlier events of its bucket.
+   * A group of watchers (`Bucket`) has a new event at `revision`. Advances its idle watchers to that revision, and moves
+   * them to the `#ready` queue. They miss nothing: an idle watcher has already received all earlier events of its group.
    */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
@@ -332,7 +335,7 @@ export class Watches implements HistoryListener {
     this.#options.driver.schedule();
   }
 
-  /** Sends the watcher its next page of events. Queues it instead if the client is slow or the events are not in memory. */
+  /** Sends the next page of events. If the client is slow or the events are not in memory, queues the watcher instead. */
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
@@ -351,7 +354,7 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // If the client has only part of a revision, it waits for a page that ends the revision. Send that page even if empty.
+    // A client that has only some events of a revision waits for the revision's last page. Send it even if it is empty.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
@@ -368,8 +371,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Reads from the store the next events for `first`, a lagging watcher. Then moves every watcher that can use these events
-   * from `#behind` to `#catchingUp`.
+   * The watcher `first` lags behind, so this method reads its next events from the store. All lagging watchers that can use
+   * these events then move from `#behind` to `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
