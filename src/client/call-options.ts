@@ -14,7 +14,10 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
 }
 
-/** A lock for the option `whileHeld`. A program run by `kvraft lock` gets the fields as KVRAFT_KEY and KVRAFT_FENCE. */
+/**
+ * Identifies a lock for the write option `whileHeld`. The command `kvraft lock` passes both fields to its child process, in
+ * the environment variables KVRAFT_KEY and KVRAFT_FENCE.
+ */
 export interface HeldLock {
   readonly key: GivenBytes;
   readonly fence: number;
@@ -69,7 +72,7 @@ export function abortable<T>(
         reject(error);
       },
     );
-    // `begin` may have settled the promise synchronously, which leaves nothing to abort.
+    // `begin` may have resolved or rejected the promise already. Then there is nothing to abort.
     if (!isSettled) signal.addEventListener("abort", abort, { once: true });
   });
 }

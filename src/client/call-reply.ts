@@ -32,7 +32,7 @@ export interface Failure {
   readonly isLate: boolean;
   /** True when the request was not sent because connecting took too long. Connecting continues in the background. */
   readonly isDialling?: boolean;
-  /** The time on the cluster's lease clock, in ms, as the leader reports it. Undefined if the reply has no time. */
+  /** The leader's time, in ms on the cluster's clock for leases and sessions. Undefined if the reply has no time. */
   readonly timeMs?: number;
   /** Only with the code ErrCompacted: the oldest revision that can still be read. */
   readonly oldestRevision?: number;

@@ -9,7 +9,7 @@ import type { AnswerHead } from "../rpc/reply.ts";
 import type { WriteOptions } from "./call-options.ts";
 import { bytesOf, type KeptBytes } from "./given-bytes.ts";
 
-/** Each write makes one change. The client sends the change to the servers inside a command (kv/command.ts). */
+/** Describes what one write does, for example a put. The client encodes it as a command (kv/command.ts) for the servers. */
 export type Change =
   | { readonly type: "put"; readonly key: KeptBytes; readonly value: KeptBytes }
   | { readonly type: "delete"; readonly key: KeptBytes }

@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** Each running call of `onOwnConnections` keeps a function here that closes its connections. `close` runs them all. */
+  /** Some calls use temporary connections. These functions close those connections if the client is closed during a call. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 

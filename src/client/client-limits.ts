@@ -29,8 +29,8 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * A retry just before a call's deadline has little time, so it may time out even on a healthy server. If it had at most this
- * many ms, the call's error message ignores that timeout and reports the previous failure.
+ * An attempt just before a call's deadline gets a very short timeout, which even a healthy server may miss. So a timeout of
+ * at most this many ms proves nothing. The call's error message then reports the previous failure instead.
  */
 export const lastMomentMs = 50;
 /** A call's error message normally quotes the last failed attempt. It uses this text if no attempt has failed yet. */
@@ -41,8 +41,8 @@ export const noneAsked = "no server was asked";
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * The client rejects an unfinished call this many ms after its deadline. The delay lets the last attempt report whether it
- * sent the request. If no attempt sent it, the outcome is `not-done` rather than `unknown`.
+ * After a call's deadline, the client waits this many ms more before it rejects the call. In this time it may learn that no
+ * attempt sent the request. It can then report the outcome `not-done` instead of `unknown`.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */

@@ -33,7 +33,10 @@ async function statusOf(end: ClientEnd, timeoutMs: number, denials: KVError[]): 
   return statusOfReply(address, await end.call(method.status, encode, timeoutMs), denials);
 }
 
-/** Decodes the answer of the node at `address` to a request for its status. */
+/**
+ * Decodes a node's reply to a status request. If the request failed, the result has `reachable: false`. If the cause was a
+ * missing login or permission, also appends an error to `denials`.
+ */
 export function statusOfReply(address: string, result: CallResult, denials: KVError[] = []): NodeStatus {
   const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
   if (reply.kind === "failure" && isDenial(reply))

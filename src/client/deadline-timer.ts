@@ -11,7 +11,10 @@ export class DeadlineTimer {
   #timer: Timer | undefined;
   #atMs = Number.POSITIVE_INFINITY;
 
-  /** `expired` runs when the timer fires. It must reject the overdue calls, and pass the next deadline to `watch`. */
+  /**
+   * The timer remembers only the earliest deadline, and calls `expired` when it has passed. That callback must reject the
+   * overdue calls. It must then register the next deadline with `watch`.
+   */
   constructor(clock: Clock, expired: () => void) {
     this.#clock = clock;
     this.#expired = expired;
@@ -22,8 +25,8 @@ export class DeadlineTimer {
     if (deadlineMs >= this.#atMs || deadlineMs === Number.POSITIVE_INFINITY) return;
     this.#timer?.cancel();
     this.#atMs = deadlineMs;
-    // A request in flight has its own timeout, which also reports whether the request was sent. Fire this timer a little
-    // late, so that the request's own timeout comes first.
+    // A request in flight has a second timer, in its connection. That timer gives a better error, which says whether the
+    // request was sent. Add `deadlineGraceMs`, so that the connection's timer fires first.
     const waitMs = Math.max(0, deadlineMs - this.#clock.monotonicMs()) + deadlineGraceMs;
     this.#timer = this.#clock.after(waitMs, () => {
       this.stop();

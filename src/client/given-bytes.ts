@@ -65,7 +65,8 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    // Provoke an error if the view is out of bounds. A DataView then throws in `byteLength`, and a typed array in `at`.
+    // If the buffer has shrunk too much, a DataView throws in `byteLength`. A typed array only reports the length 0, so call
+    // `at` to make it throw.
     if (view.byteLength === 0 && !(view instanceof DataView))
       Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {

@@ -11,8 +11,8 @@ import { type KeyRecord, withRemainingTime } from "./remaining-time.ts";
 const smallBytes = 4096;
 
 /**
- * Copies `value` out of the receive buffer `source`, so that the buffer can be freed. Skips the copy if `value` is large and
- * fills much of the buffer.
+ * `value` is a view into the receive buffer `source`, so it keeps that whole buffer in memory. Returns a copy to avoid this.
+ * If `value` is large and fills much of the buffer, a copy saves little, so returns `value` itself.
  */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
@@ -38,7 +38,10 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
   return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
 }
 
-/** Returns `record`, with its value copied if it would otherwise keep a much larger receive buffer (`source`) alive. */
+/**
+ * `record.value` points into the receive buffer `source`, and so keeps the whole buffer in memory. Returns the record with a
+ * copy of the value. Skips the copy if the value is large and fills at least half of the buffer.
+ */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };
 }

@@ -220,9 +220,11 @@ export class KeyClient {
   }
 
   /**
-   * Deletes the keys of a range, and resolves with how many were deleted. Up to 10,000 keys are deleted atomically. **A
-   * larger range is deleted in slices**, each with its own timeout, so readers may see it partly deleted. Rejects as
-   * `put` does. A failure after the first slice has the outcome `unknown`: repeat the call to delete the rest.
+   * Deletes the keys of a range, and resolves with how many were deleted. Up to 10,000 keys are deleted atomically.
+   * **A larger range takes several transactions**, each with its own timeout, so readers may see it partly deleted.
+   *
+   * Rejects as `put` does. If the call fails after it has deleted some keys, the error has the outcome `unknown`. Repeat the
+   * call to delete the rest.
    */
   async deleteRange(range: GivenRange, options: WriteOptions = {}): Promise<number> {
     return deleteRange(this.#core.send, this.#ranges, rangeToDelete(range), options);

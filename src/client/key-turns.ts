@@ -14,7 +14,7 @@ export interface TimedOptions extends CallOptions {
  */
 export class KeyTurns {
   readonly #clock: Clock;
-  /** For each locked key, the queue of callbacks that wake the calls waiting for its mutex. */
+  /** Has an entry for each locked key. The entry lists the calls that wait for the key: each callback wakes one call. */
   readonly #waiting = new Map<string, (() => void)[]>();
 
   constructor(clock: Clock) {

@@ -420,9 +420,8 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Returns the address of a node whose state contains every write that was acknowledged before this call. Usually this
-   * is the leader. If the client cannot reach the leader, the address is that of a member that passes the client's
-   * requests on to the leader.
+   * Returns the address of a node that has every write that was acknowledged before this call. Usually that is the leader.
+   * If the client cannot reach the leader, it is the member that forwards the client's requests.
    */
   async #freshAddress(): Promise<Address> {
     const { end } = await this.#core.calls.call({

@@ -110,8 +110,8 @@ export class LeaderCall<T> implements PendingCall {
     this.#isAborted = true;
     this.#pause?.cancel();
     this.#context.waiting.delete(this);
-    // If the request changes the cluster and was already sent (`offset >= 0`), it may still take effect. So the outcome of
-    // the call is unknown. If the request was not sent yet, the connection drops it.
+    // An abort cannot stop a request that was already sent (`offset >= 0`). If that request changes the cluster, count it in
+    // `#openAttempts`, so that the error has the outcome `unknown`. The connection drops an unsent request.
     if (this.#isInFlight && this.offset >= 0 && this.#request.isChange) this.#openAttempts++;
     this.#lastFailure = "the call was aborted";
     this.#receiver.failed(this.#errorOf("Aborted"));
@@ -167,7 +167,8 @@ export class LeaderCall<T> implements PendingCall {
 
   #failed(reply: Failure): void {
     if (this.#isAborted) return;
-    // A very short attempt can time out even on a healthy server. In that case, keep the earlier error text, if any.
+    // Remember this failure for the call's error message. But a very short attempt can time out even on a healthy server, so
+    // such a timeout does not replace an earlier failure.
     const isTooShort = reply.isLate && this.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#retry(reply);

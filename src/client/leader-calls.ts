@@ -43,8 +43,8 @@ export class LeaderCalls {
   }
 
   /**
-   * Retries a request until the leader answers or `limitMs` has passed. Resolves with the answer and its connection, or
-   * rejects with a KVError. This method treats the answer "no such key" as an error, so use `start` to read a key.
+   * Retries a request until the leader answers or `limitMs` has passed. Resolves with the answer and the connection on which
+   * it arrived, or rejects with a KVError. It also rejects if a key is missing. To read a key, use `start` instead.
    */
   call<T>(
     request: LeaderRequest<T>,

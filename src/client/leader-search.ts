@@ -11,13 +11,13 @@ import { reportFailures } from "./failure-report.ts";
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * If the client knows more servers than this, it shortens the pause between attempts. Twice as many servers give half the
- * pause. So the pauses of one round through all servers add up to about the same time.
+ * The client pauses between attempts to find the leader. With many servers, the pauses would make the search slow. So with
+ * more than `fewEnds` servers, the client multiplies each pause by `fewEnds / (number of servers)`.
  */
 const fewEnds = 3;
 /**
- * If the members answer but none leads, the client asks each of them this many times. An election usually ends sooner. After
- * that, the client also tries the other servers that it knows, because its member list may be out of date.
+ * During an election, the members reply, but none is the leader. The client asks each member up to this many times. If it
+ * still finds no leader, its member list may be outdated. It then also asks the known servers that are not on that list.
  */
 const memberRoundsMax = 4;
 
@@ -55,9 +55,12 @@ export class LeaderSearch {
   readonly #configured: readonly ClientEnd[];
   readonly #dial: (address: Address) => ClientEnd;
   readonly #attemptMs: number;
-  /** Whether the search uses only the configured servers, and lets them forward every request. */
+  /** If true, the client follows no redirects. It uses only the configured servers, which forward requests to the leader. */
   readonly isPinned: boolean;
-  /** All known servers, in the order in which they are tried: cluster members first, then non-members. */
+  /**
+   * The known servers, in the order in which the client tries them. The cluster's members come first. Other servers follow,
+   * for example a configured address that is not in the list of members.
+   */
   #ends: ClientEnd[];
   /**
    * How many servers at the beginning of `#ends` are members. Until a server has sent the list of members, all servers
@@ -70,18 +73,21 @@ export class LeaderSearch {
   #at: number;
   /** Whether any member has replied, even with a refusal, during the current pass through the list of servers. */
   #hasHeardMember = false;
-  /** For each server, the member addresses that it reported last. If it reports the same list again, the client skips it. */
+  /** The last member list from each server. The client keeps it to avoid processing an unchanged list again. */
   readonly #toldMembers = new WeakMap<ClientEnd, string>();
-  /** The server that named `current` as the leader. If `current` is unreachable, this server forwards the requests to it. */
+  /**
+   * The server that redirected the client to the leader. If the client cannot reach the leader directly, it goes back to
+   * that server, which then forwards the requests.
+   */
   #leaderNamedBy: ClientEnd | undefined;
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
   /**
-   * Counts the answers to requests that another member has forwarded to the leader. After every `detourAnswersPerDial`
-   * answers, the client tries again to connect to the leader directly.
+   * If the client cannot reach the leader, another member forwards its requests. This field counts the answers that arrive
+   * this way. After every `detourAnswersPerDial` answers, the client tries to connect to the leader again.
    */
   #detourAnswers = 0;
-  /** How many times in a row a server has refused a request and named itself as the leader. */
+  /** How many times in a row a server has named itself as the leader in a redirect. Counted to stop an endless loop. */
   #selfNamed = 0;
   /** Whether the last attempt got no reply in time. */
   #wasLate = false;
@@ -91,8 +97,8 @@ export class LeaderSearch {
   #notBeforeMs = 0;
 
   /**
-   * `attemptMs` is the usual time limit of an attempt, in ms. `dial` returns a connection (ClientEnd) for the address
-   * of a new server.
+   * `ends` are the connections to the configured servers. When the search learns of another server, it calls `dial` to get a
+   * connection. `attemptMs` is how long the client usually waits for one server's reply.
    */
   constructor(
     ends: readonly ClientEnd[],
@@ -120,7 +126,10 @@ export class LeaderSearch {
     return this.#ends[this.#at]!;
   }
 
-  /** Whether the current server should forward requests to the leader, because the client cannot reach the leader itself. */
+  /**
+   * True if the client wants the current server to forward its requests to the leader. This happens when the client cannot
+   * reach the leader, or may use only its configured servers (`isPinned`).
+   */
   get isDetour(): boolean {
     return this.isPinned || this.#detour?.via === this.current;
   }
@@ -131,8 +140,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Sets the cluster's member addresses, which the search tries first. Forgets non-members and closes their connections,
-   * except for `current` and the configured servers.
+   * Stores the addresses of the cluster's members. The search for the leader tries them first.
+   * Also keeps the server in use and the servers from the client's options. Disconnects from all others, and forgets them.
    */
   learn(addresses: readonly Address[]): void {
     const names = [...new Set(addresses.map(formatAddress))].join(" ");
@@ -149,7 +158,7 @@ export class LeaderSearch {
     for (const end of others) if (!kept.includes(end)) void end.close();
   }
 
-  /** Call after any reply on the connection `end`. Updates the known servers if a new member list has arrived on it. */
+  /** Call this after any reply from the server `end`. If that server has sent a new member list, the client reads it. */
   heard(end: ClientEnd): void {
     this.#learnFrom(end);
   }
@@ -169,12 +178,12 @@ export class LeaderSearch {
   }
 
   /**
-   * Records that a request to the server `end` has failed, and chooses the server for the retry. Returns the delay before
-   * the retry, in ms. `timeoutMs` was the time limit of the failed request.
+   * Call when a request to the server `end` has failed. Chooses the server for the retry, and returns how many ms to wait.
+   * `timeoutMs` is the time limit that the request had. There are two special cases:
    *
-   * - If `end` is still connecting, the retry prefers a connected server. `end` keeps connecting in the background.
-   * - Otherwise, after a timeout of less than half the usual limit, the retry goes to the same server. That server may be a
-   *   healthy leader that is far away.
+   * - The connection to `end` is not ready yet. The retry prefers a connected server, while `end` goes on connecting.
+   * - `end` is connected, and the request timed out with less than half the usual time limit. The retry goes to the same
+   *   server, because a healthy but distant leader may need more time.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
     const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
@@ -197,26 +206,30 @@ export class LeaderSearch {
         this.#at = this.#next();
         if (isDialling) this.#passUnconnected();
       }
-      // The previous attempt timed out, but this one did not, so the network may have recovered. Reset the backoff.
+      // A quick failure after a timeout suggests that the network works again. So reset the backoff.
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
-      // To find the leader quickly, try every member before backing off. Do not back off after a timeout, because the client
-      // has already waited.
+      // The first retries have no pause, so the client finds the leader quickly. Pauses begin when there are as many
+      // failures as members. A timeout adds no pause, because the client has already waited.
       const rounds = this.#failures - this.#memberCount;
       if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
     return Math.max(0, this.#notBeforeMs - nowMs);
   }
 
-  /** An error text that says why each member has failed. Undefined if fewer than two members have failed. */
+  /**
+   * Returns one error text that lists the last failed request to each member. Returns undefined if the list would have
+   * fewer than two members. A list is not needed then: the caller shows its own last error.
+   */
   get report(): string | undefined {
     return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
   }
 
   /**
-   * Implements the option `failFast`. Call it after `failed`. Returns an error text if the ports of all servers were closed,
-   * otherwise undefined. When it returns a text, it also forgets the failures, so the next request tries all servers again.
+   * With the option `failFast`, a request gives up as soon as the port of every server was found closed. In that case,
+   * returns the error text and forgets the failures, so that the next request tries all servers again. Otherwise returns
+   * undefined. Call it after `failed`.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -228,8 +241,8 @@ export class LeaderSearch {
   }
 
   /**
-   * While another member forwards the requests to the leader, the client calls this after each answer. If the direct
-   * connection `leader` is ready, switches back to it. Otherwise dials the leader once per `detourAnswersPerDial` answers.
+   * The client could not reach the leader, so another member forwards its requests. This method runs after each answer, and
+   * switches back to the leader if that connection is ready. If not, it redials once per `detourAnswersPerDial` answers.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -250,11 +263,10 @@ export class LeaderSearch {
   }
 
   /**
-   * Returns the position of the next server in `#ends`. While members answer, the search asks only members, because one
-   * of them is the leader or will soon be elected.
+   * Returns the index in `#ends` of the next server to ask. Normally the search asks only the cluster's members.
    *
-   * If no leader is found after some rounds, the search also asks non-members, because the member list may be outdated.
-   * For example, a removed node that does not know of its removal still sends the old list.
+   * It also asks the other known servers if no member answers, or if it has asked the members `memberRoundsMax` times
+   * without finding a leader. The client's list of members may then be outdated.
    */
   #next(): number {
     const next = this.#at + 1;
@@ -281,8 +293,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether to follow a redirect from the server `end` to `leader`. False if the client uses only its configured servers
-   * (`isPinned`). Also false once servers have redirected to themselves `selfNamedMax` times in a row.
+   * A request to the server `end` has failed. The reply may name a `leader`. Returns true if the client should try that
+   * leader next. Returns false if the client may use only its configured servers (`isPinned`).
+   * A refusing server can name itself. To avoid an endless loop, returns false after `selfNamedMax` such replies in a row.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;
@@ -300,8 +313,8 @@ export class LeaderSearch {
     if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
     this.#toldMembers.set(end, servers);
     const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
-    // This member list may be older than the client's current list. Then only add its servers. Do not replace the current
-    // list, because all servers of the older list may be gone.
+    // The client may already use a member list that arrived later, from another server. In that case, keep the later list,
+    // and only remember `addresses` as extra servers to try. All of these addresses may be outdated.
     if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
     else {
       this.#membersAtMs = end.serversAtMs;
@@ -319,8 +332,8 @@ export class LeaderSearch {
   }
 
   /**
-   * Installs a handler that probes all other connections when `end` stops responding. If the whole network is down, the
-   * client then detects the dead connections together, instead of one timeout after the other.
+   * Makes the client ping all other servers when `end` stops responding. The whole network may be down. The pings then find
+   * all dead connections in parallel, so the client waits for one timeout instead of one per server.
    */
   #watch(end: ClientEnd): void {
     end.onSilent = () => {

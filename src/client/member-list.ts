@@ -5,10 +5,7 @@ export interface MemberList {
   readonly clusterId: string;
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader: string;
-  /**
-   * The node id of the leader, or empty. The address alone is not enough, because two members may have the same
-   * address.
-   */
+  /** The node id of the leader, or empty. Use it to find the leader in `members`: two members may have the same address. */
   readonly leaderId: string;
   readonly members: readonly MemberStatus[];
   /** The nodes that were most recently removed from the cluster, with their last addresses. */
@@ -42,7 +39,7 @@ export interface MemberStatus {
   readonly role: "voter" | "incoming" | "outgoing" | "learner";
   /** The leader knows that the member has all log entries up to this index. */
   readonly match: number | undefined;
-  /** The number of entries in the leader's log after `match`. */
+  /** How many log entries the member is behind the leader, as far as the leader knows. */
   readonly lag: number | undefined;
   /** The approximate size of the entries after `match`, in bytes. */
   readonly lagBytes?: number | undefined;
@@ -88,7 +85,7 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // Only the leader sends `match`. If the leader omits `active`, the value is false. If another node does, it is unknown.
+  // A missing `active` means false in the leader's reply, and unknown in other replies. Only the leader's has `match`.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

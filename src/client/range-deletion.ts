@@ -78,7 +78,10 @@ function isTooMuch(error: unknown): boolean {
   return error instanceof KVError && error.code === "ErrTooMuch";
 }
 
-/** Wraps the error of a range deletion that failed after it had deleted `count` keys. The outcome becomes `unknown`. */
+/**
+ * Deleting a range can take several requests. Returns the error for a call that failed after it had deleted `count` keys.
+ * Its `outcome` is always "unknown", because the call was partly done.
+ */
 export function incomplete(error: unknown, count: number): unknown {
   if (!(error instanceof KVError)) return error;
   const text = `${count} keys of the range were deleted, and then the call failed; repeat it to delete the rest`;

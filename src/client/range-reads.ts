@@ -87,7 +87,7 @@ export class RangeReads {
     return this.pagesOf({ name, decode }, asked, options);
   }
 
-  /** Yields all pages of a read, decoded by `read.decode`. Unlike `pages`, it works for any type of row, such as leases. */
+  /** Requests the pages of a read one by one, and yields them. `read.decode` builds the rows, such as records or leases. */
   async *pagesOf<Row>(
     read: PagedRead<Row>,
     asked: RangeRead,

@@ -46,7 +46,10 @@ type OperationsFor = (
  */
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
-  /** The jitter factor of the last backoff, from 0 to 1. Undefined before the first conflict. */
+  /**
+   * After a conflict, the client waits for a pseudo-random fraction (0 to 1) of the maximum pause. This is the last fraction
+   * used. Undefined before the first conflict.
+   */
   #spread: number | undefined;
   readonly #turns: KeyTurns;
 
@@ -129,7 +132,7 @@ export class ReadThenWrite {
     }
   }
 
-  /** Makes one attempt to read and then write `key`. The result's `isTrue` is false if the key changed after the read. */
+  /** Reads `key`, then writes only if the key is still unchanged. If it has changed, the result's `isTrue` is false. */
   async #tryOnce(
     name: string,
     key: Bytes,
@@ -145,8 +148,9 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Keep the result small: do not add an `else` branch that reads the key's new value. The servers keep only small results
-    // for retries. If a large reply were lost, the client could not find out whether the write happened.
+    // Do not add an `else` branch that reads the key's new value, because the result could become large. If a reply is lost,
+    // the client retries, and the servers repeat the saved result. But they save only small results. So the client could not
+    // find out whether its write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -160,7 +164,7 @@ export class ReadThenWrite {
    */
   #pause(name: string, mostMs: number, { signal, timeoutMs }: TimedOptions): Promise<void> {
     const { clock, newName } = this.#options;
-    // Seed the jitter from a random string, so that it differs between clients.
+    // `#spread` is the fraction of `mostMs` to wait. It starts at a random value, so that clients wait for different times.
     this.#spread ??= placeIn(newName());
     this.#spread = (this.#spread + goldenRatio) % 1;
     const waitMs = Math.min(mostMs * this.#spread, timeoutMs);
@@ -188,8 +192,8 @@ export function exactText(value: Bytes): string {
 }
 
 /**
- * A retry waits for a fraction of the maximum pause. Each retry adds this number to the fraction, modulo 1. That spreads the
- * fractions evenly: 0.62, 0.24, 0.85, 0.47, ...
+ * Varies the pauses between retries. Each pause is a fraction of the longest allowed pause. The next fraction is
+ * `(fraction + goldenRatio) % 1`. This spreads the fractions evenly: 0.62, 0.24, 0.85, 0.47, ...
  */
 const goldenRatio = 0.618034;
 

@@ -30,7 +30,7 @@ export interface KeyReadRequest<T> extends AskedRead<T> {
 
 /** A read of a page of keys. */
 export interface PageReadRequest<T> extends AskedRead<T> {
-  /** The encoded request (kv/range-read.ts). */
+  /** An encoded `RangeRead` (kv/range-read.ts), which tells the server which keys to return. */
   readonly page: Bytes;
 }
 

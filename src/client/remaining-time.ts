@@ -9,7 +9,7 @@ export interface KeyRecord extends StoredRecord {
   readonly remainingMs?: number;
 }
 
-/** Sets `record.remainingMs` in place if the key has a time to live. `wallMs` is the cluster's time in the reply. */
+/** If the key has a time to live, adds `remainingMs` to `record`. `wallMs` is the cluster's time when the server replied. */
 export function withRemainingTime<Found extends KeyRecord>(record: Found, wallMs: number | undefined): Found {
   if (record.expires === undefined || wallMs === undefined) return record;
   return Object.assign(record, { remainingMs: Math.max(0, record.expires - wallMs) });

@@ -50,11 +50,14 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   #isAborted = false;
   #rows: readonly Row[] = [];
   #at = 0;
-  /** The request for the page after `#rows`; undefined when there is none. */
+  /** The encoded request that fetches the next page. Undefined after the last page, or when the scan has ended. */
   #request: Bytes | undefined;
-  /** The page after `#rows`, if the client has requested it already. */
+  /** The result of prefetching the next page. The promise resolves with undefined if the page must be requested again. */
   #ahead: Promise<RowPage<Row> | undefined> | undefined;
-  /** Whether the caller is waiting for the next page. If not, an error in prefetching that page is ignored. */
+  /**
+   * True while the caller waits for the next page. If a prefetch fails while this is false, the error is ignored, and the
+   * page is requested again when the caller needs it.
+   */
   #isAwaited = false;
   #turning: Promise<void> | undefined;
 
@@ -113,8 +116,8 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   }
 
   /**
-   * Prefetches a page. If the request fails before the program needs the page, returns undefined, so that `#turn` retries
-   * later. If the program is already waiting, throws the error.
+   * Requests the next page while the program still reads the current one. If the request fails, returns undefined,
+   * and the scan asks again later. But if the program already waits for this page, throws the error.
    */
   async #askAhead(request: Bytes): Promise<RowPage<Row> | undefined> {
     try {

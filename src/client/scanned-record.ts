@@ -5,7 +5,7 @@ import { type ByteReader, DecodeError } from "../lib/codec.ts";
 import { readKept } from "./kept-value.ts";
 import { withRemainingTime } from "./remaining-time.ts";
 
-/** A key with its value and metadata. It is cheap to keep: it never holds a much larger receive buffer in memory. */
+/** A key with its value and metadata. Keeping a record does not keep a much larger network buffer in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */
@@ -102,7 +102,10 @@ export interface RowPage<Row> {
   readonly next: Bytes | undefined;
 }
 
-/** Decodes one page of records. `wallMs` is the cluster's time in the reply, from which `remainingMs` is computed. */
+/**
+ * Decodes one page of records. `wallMs` is the cluster's wall time, taken from the reply. It is needed to compute how long
+ * each key still lives (`remainingMs`).
+ */
 export function readRecords(
   payload: ByteReader,
   reads: RangeRead["reads"],

@@ -51,8 +51,8 @@ export class SnapshotStream implements AsyncIterable<Bytes> {
   #isClosed = false;
 
   /**
-   * Opens a snapshot on the node that `options.end` connects to. If this fails, closes the connection and rejects with
-   * a KVError.
+   * Opens a snapshot over the connection `options.end`. With `isFresh`, the snapshot includes every entry that the node has
+   * applied so far. On failure, closes the connection and rejects with a KVError.
    */
   static async open(options: SnapshotStreamOptions, isFresh: boolean): Promise<SnapshotStream> {
     try {

@@ -18,7 +18,7 @@ export interface Write extends Linked<Write> {
   readonly deadlineMs: number;
   /** Decodes the result of the write from the answer of the servers. */
   readonly read: (payload: ByteReader, head: AnswerHead) => unknown;
-  /** Resolves the caller's promise with the decoded result of the write. For a delete of a missing key, that is false. */
+  /** Resolves the caller's promise with the decoded result. A delete that finds no key resolves with `false`. */
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: KVError) => void;
   /** The write's session, and its sequence number in that session. Both are assigned when the write is first sent. */
@@ -40,8 +40,8 @@ export interface Write extends Linked<Write> {
 export interface Session {
   readonly name: string;
   /**
-   * When the session began, in ms on the cluster's lease clock. 0 if the client did not know that time, and undefined
-   * until the first write is encoded.
+   * When the session began, in ms on the cluster's lease clock. Undefined until the first write is encoded. If no server has
+   * reported the time yet, this is 0. The leader then refuses the session, and replies with the right time.
    */
   bornMs: number | undefined;
   nextSequence: number;
@@ -66,7 +66,7 @@ export class Attempt implements PendingCall {
   startedAt = 0;
   deadlineAt = 0;
   offset = -1;
-  /** True once the request was encoded for sending. Only such an attempt is counted in `Write.openAttempts`. */
+  /** True once this attempt was encoded. It may then reach a server, so it is counted in `Write.openAttempts`. */
   wasEncoded = false;
   readonly #sender: Sender;
 
@@ -94,15 +94,16 @@ export class Attempt implements PendingCall {
   }
 
   /**
-   * True if the write has left the queue or moved to a new session. The connection must then not send this attempt.
-   * Otherwise the servers could apply a cancelled write, or apply one write twice.
+   * True if the connection must not send this attempt any more. There are two cases:
+   * - The write has left the queue. Sending it could apply a write that was cancelled.
+   * - The write has moved to a new session. Sending it in the old session too could apply it twice.
    */
   get isWithdrawn(): boolean {
     return !this.asked.isListed || this.asked.session !== this.session;
   }
 
   write(body: ByteWriter): void {
-    // Count each attempt only once. `write` runs again if the connection resends the request after renewing its login.
+    // After a new login, the connection may resend this attempt and call this method again. Count the attempt only once.
     if (!this.wasEncoded) this.asked.openAttempts++;
     this.wasEncoded = true;
     this.#sender.encode(body, this);

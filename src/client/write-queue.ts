@@ -18,7 +18,7 @@ import { failureOf, KVError } from "./kv-error.ts";
 import type { LeaderSearch } from "./leader-search.ts";
 import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
 
-/** The cluster's clock for leases showed `timeMs` when the client's monotonic clock showed `atMs`. */
+/** Lets the client estimate the cluster's time (its lease clock): it was `timeMs` at the local monotonic time `atMs`. */
 interface LeaseTimeReading {
   readonly timeMs: number;
   readonly atMs: number;
@@ -50,8 +50,8 @@ export interface WriteQueueOptions {
 export class WriteQueue {
   readonly #options: WriteQueueOptions;
   /**
-   * The pending writes, in call order. Invariant: the writes of one session are adjacent, and writes that were never sent
-   * come last. Only the first session's writes are sent, so that a later call never overtakes an earlier one.
+   * The pending writes, in call order. They may belong to several sessions, one session after the other. Writes that were
+   * never sent come last. The servers keep the order only within a session, so only the first session's writes are sent.
    */
   readonly #queue = new LinkedList<Write>();
   /**
@@ -63,18 +63,23 @@ export class WriteQueue {
   #session: Session | undefined;
   #round = 1;
   /**
-   * When the leader replies `ErrSessionEnded`, it includes the time of the cluster's lease clock. The client keeps that time
-   * here, and computes the start time of its next session from it.
+   * The cluster's time, as the leader reported it in an `ErrSessionEnded` reply. After that reply the client needs a new
+   * session, and computes the session's start time from this value.
    */
   #leaderTime: LeaseTimeReading | undefined;
-  /** The cluster's time (lease clock), as a server last reported it. Used to estimate the start time of a new session. */
+  /**
+   * The latest reading of the cluster's clock for leases, as reported by a server. A new session needs a creation time on
+   * that clock. To estimate it, the client adds the time that has passed since the reading.
+   */
   #newestTime: LeaseTimeReading | undefined;
-  /** The number of unanswered attempts. Reset to 0 when a failure makes the queue resend all writes. */
+  /** The number of sent writes that wait for a reply. It restarts at 0 when the queue begins to resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
-   * How many writes may be in flight now. When a server refuses a write permanently, the queue must resend all later writes.
-   * To keep a series of refusals cheap, this limit then drops to 1. Each answer raises it by 1.
+   * How many writes may be in flight now. A permanent refusal sets this limit to 1, and each answer raises it by 1.
+   *
+   * A refused write leaves a gap in the sequence numbers, so the queue must resend all later writes. With a low limit, there
+   * is little to resend after the next refusal.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;
@@ -135,8 +140,8 @@ export class WriteQueue {
   }
 
   /**
-   * Sends the writes from `#unsent` on, in order. Stops when too many writes have no answer yet, or when the next write
-   * belongs to a different session than the head of the queue.
+   * Sends the queued writes in order, starting at `#unsent`. Stops when too many writes or bytes wait for an answer. A write
+   * of a new session also waits until all writes of the previous session have left the queue.
    */
   #pump(): void {
     if (this.#pause !== undefined || this.#isClosed) return;
@@ -172,8 +177,10 @@ export class WriteQueue {
   }
 
   /**
-   * Estimates the cluster's time (its lease clock), as the start time of a new session. Uses the first source that exists:
-   * the leader's `ErrSessionEnded` reply, the handshake with the server `end`, or the last known time.
+   * Returns the start time for a new session. The servers compare it with the cluster's clock, so the client must estimate
+   * that clock. It takes a time that a server has reported, and adds the ms that have passed since then.
+   *
+   * The best report is the leader's `ErrSessionEnded` reply. Next comes the handshake on `end`, then the last report used.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -202,7 +209,10 @@ export class WriteQueue {
     return this.#session;
   }
 
-  /** Returns the sequence number up to which the session's writes are finished, so the servers may discard their results. */
+  /**
+   * Returns a sequence number, or 0. The client will never retry the session's writes up to this number. So the servers may
+   * discard the results that they keep for such retries.
+   */
   #acknowledged(session: Session): number {
     const oldest = this.#queue.first;
     return oldest?.session === session ? oldest.sequence - 1 : 0;
@@ -224,10 +234,10 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // Ignore an outdated failure: since this attempt was sent, the queue has already begun to resend all writes.
+    // Each time the queue resends all writes, a new round begins. So a failure from an older round needs no further retry.
     if (round !== this.#round) return;
-    // Remember the failure for the error message. The timeout of a very short attempt does not replace an earlier failure,
-    // because such an attempt can time out even on a healthy server.
+    // Error messages quote `#lastFailure`. An attempt with very little time can time out even on a healthy server. Such a
+    // timeout explains nothing, so record it only if no other failure is known.
     const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#nextRound(attempt, reply);
@@ -258,8 +268,9 @@ export class WriteQueue {
   }
 
   /**
-   * Handles the reply `ErrSessionEnded`. A write that was certainly not applied is retried in a new session. A write that
-   * may have been applied is rejected with the outcome `unknown`.
+   * Handles the reply `ErrSessionEnded`. Without the session, the servers cannot recognize a retry, and could apply the
+   * write twice. So if the write may have been applied, rejects it with the outcome `unknown`. Otherwise retries it in a new
+   * session.
    */
   #sessionEnded(write: Write, attempt: Attempt, failure: Failure): void {
     const { timeMs } = failure;
@@ -273,8 +284,8 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The leader refused to open the session, because the client's estimate of the cluster's lease clock was wrong. Forget
-    // that estimate. If the refusal does not contain the current time, reconnect: the handshake contains it.
+    // A new session carries its creation time, which the client estimates on the cluster's clock. The leader has refused
+    // that time, so forget the estimate. If the refusal lacks the correct time, reconnect to get it from the handshake.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -289,9 +300,9 @@ export class WriteQueue {
       if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
-    // This server refused the write, but an earlier attempt may have reached the log, for example on a server with higher
-    // limits. So fail the write with the outcome `unknown`. Do the same for each other write of this session that may have
-    // been applied.
+    // The server refused this attempt, but the write may still be in the log, because the client has sent it before.
+    // For example, it may have reached a server with higher limits. So reject the write with the outcome `unknown`.
+    // Do the same for every other write of this session that may have been applied.
     giveUp(write, failure.code, failure.text);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;
@@ -308,8 +319,8 @@ export class WriteQueue {
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // The writes that move to the new session must be sent again. `#unsent` points to the next write to send. Set it to the
-    // first moved write, unless it already points to an earlier write.
+    // The moved writes must be sent again. Sending continues at the cursor `#unsent`, so rewind it to the first moved write.
+    // If the cursor has not passed that write yet (`isUnsentBefore`), leave it unchanged.
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;
@@ -330,8 +341,10 @@ export class WriteQueue {
   }
 
   /**
-   * An abandoned write was already rejected with the outcome `unknown`. The queue retries it only because later writes wait
-   * for it. So if all queued writes are abandoned, this method drops them. The next write then opens a new session.
+   * Empties the queue if it holds only abandoned writes. The next write then opens a new session.
+   *
+   * A write is abandoned when its caller already got the outcome `unknown`, for example after a timeout. The queue still
+   * resends such a write, but only because a gap in the sequence numbers would block later writes.
    */
   #dropAbandoned(): void {
     if (this.#queue.first?.isAbandoned !== true) return;
@@ -358,8 +371,8 @@ export class WriteQueue {
   }
 
   /**
-   * Rejects a write's promise. If the write may have reached the Raft log, it stays queued and is still retried: a gap in
-   * the sequence numbers would block the session's later writes.
+   * Rejects a write's promise. If the write may have reached the Raft log, the client still keeps sending it. The servers
+   * apply a session's writes strictly in order, so one missing write would block all later ones.
    */
   #end(write: Write, code: string, why: string): void {
     giveUp(write, code, why);
@@ -396,8 +409,8 @@ function startAnew(write: Write): void {
 }
 
 /**
- * Whether the servers may have applied the write, or may still do so. A write whose session has no start time (`bornMs` is
- * 0) cannot be applied, because the servers refuse that session.
+ * Whether the servers may have applied the write, or may still do so. If the client opened the session without knowing the
+ * cluster's time, `bornMs` is 0. The servers refuse all writes of such a session.
  */
 function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;

@@ -13,11 +13,14 @@ import { type ByteReader, type ByteWriter, DecodeError, readU32, readU53 } from 
 import { readSessionName } from "./session-name.ts";
 import { commandTimeMsMax, sessionNameBytesMax } from "./state-limits.ts";
 
-/** Identifies the user who sent a command, and the version of the permissions against which the leader checked it. */
+/**
+ * The user who sent a command. The leader checks this user's permissions before it proposes the command. If the permissions
+ * change before the command is applied, the state machine uses these fields to check again.
+ */
 export interface Author {
   /** The user's numeric id. 0 for an anonymous client. */
   readonly principal: number;
-  /** The user's password version (generation) at the time of the login: see users/login.ts. */
+  /** The version of the user's password at the time of the login. A later password change makes the login invalid. */
   readonly userGeneration: number;
   /** The revision of the permissions that the leader has used to check the command. */
   readonly permissionRevision: number;
@@ -31,13 +34,16 @@ export const nobody: Author = { principal: 0, userGeneration: 0, permissionRevis
  * of the Raft thesis).
  */
 export interface SessionStamp {
-  /** The session's id. The client chooses it at random, so that servers can recognize a retry even of the first command. */
+  /** The session's random id. The client chooses it, so even the first command has an id and can be retried safely. */
   readonly name: string;
-  /** 1 for the session's first command, which opens the session. */
+  /** The command's serial number within its session. The first command has the number 1, and opens the session. */
   readonly sequence: number;
   /** The client has received the results up to this sequence number, so the servers may discard those results. */
   readonly acknowledged: number;
-  /** When the session was created, in ms on the cluster's lease clock. The client got this time from a server. */
+  /**
+   * When the client created the session, in ms on the clock by which leases expire. The client learns that clock from a
+   * server. The servers refuse to open a session that is too old, so a late retry cannot reopen an ended session.
+   */
   readonly bornMs: number;
 }
 
@@ -117,7 +123,10 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
   return stamp;
 }
 
-/** Validates the fields that the constructor of `CommandHead` decodes. Throws the same errors, but creates no objects. */
+/**
+ * Checks and skips the time, author and session of an encoded command, without creating objects. Throws DecodeError in the
+ * same cases as the constructor of `CommandHead`.
+ */
 export function checkHead(reader: ByteReader): void {
   checkTime(reader.u53());
   reader.u32();

@@ -51,9 +51,9 @@ export type Command =
   | TestCommand;
 
 /**
- * The type of an encoded command. A transaction that uses leases or expiry is encoded as `timed-transaction`, so that the
- * type byte alone determines which feature level a command needs. A server that predates leases sees an unknown type, and
- * asks to be upgraded.
+ * The type byte of a command must show which features a server needs to apply the command. So a transaction that uses leases
+ * or expiry has its own type, `timed-transaction`. An old server without leases does not know this type, and asks for an
+ * upgrade.
  */
 type EncodedType = Command["type"] | "timed-transaction";
 
@@ -93,7 +93,7 @@ const typeLevels: Record<EncodedType, number> = {
   users: 4,
 };
 
-/** `typeLevels`, indexed by a command's type byte. A type that this build does not know has the level Infinity. */
+/** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
 const levelsByNumber = levelsInOrder();
 
 /** Returns the level that a cluster must have reached before its log may contain this command. */
@@ -106,8 +106,8 @@ export function levelOf(command: Command): number {
  * type of command that this build does not know.
  */
 export function levelOfType(bytes: Bytes): number {
-  // For a truncated command or an unknown version, return the lowest level. `decodeCommand` rejects such a command later,
-  // with a better error message.
+  // If the command is too short or has an unknown version, its type cannot be read. Return 1, which every cluster allows.
+  // `decodeCommand` rejects the command later, with a better error message.
   if (bytes.length <= typeOffset || bytes[0] !== commandVersion) return 1;
   return levelsByNumber[bytes[typeOffset]!]!;
 }
@@ -145,7 +145,7 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
 /** Returns an encoded command that raises the cluster's feature level to `level`. */
 export function levelCommand(level: number): Bytes {
   const writer = new ByteWriter(32);
-  // With `timeMs` 0, the command does not advance the cluster's lease clock.
+  // A command's `timeMs` normally advances the clock by which leases expire. 0 leaves that clock unchanged.
   encodeCommand(writer, { type: "level", timeMs: 0, session: undefined, ...nobody, level });
   return writer.take();
 }
@@ -189,8 +189,9 @@ export function joinedRenewCommand(renewals: readonly Renewal[]): Bytes {
 }
 
 /**
- * Encodes a command that deletes expired leases and keys. It checks at most `count` of them. `timeMs` is the current time on
- * the cluster's lease clock, which runs only while a leader works. `upToMs` is the cluster's current wall time.
+ * Encodes a command that deletes expired leases and keys. The command examines at most `count` of them.
+ * Leases expire by the cluster's lease clock: pass its current time as `timeMs`.
+ * Keys expire by the cluster's wall clock: pass its current time as `upToMs`.
  */
 export function expireCommand(timeMs: number, upToMs: number, count: number): Bytes {
   const writer = new ByteWriter(48);

@@ -25,7 +25,7 @@ export interface Execution {
    * timestamp.
    */
   finish(changed: OnChange): Result;
-  /** The cost of `finish`, as the equivalent number of `step` calls. Valid only after `finish`. */
+  /** How much work `finish` has done, in steps. One step is the work of visiting one key. Read this only after `finish`. */
   readonly finishSteps: number;
   /** Cancels an unfinished command and closes its store iterators. The state does not change. */
   abandon(): void;

@@ -1,7 +1,7 @@
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
 import { keptPayloadOverheadBytes } from "./state-limits.ts";
 
-/** A session (`owner`) keeps the payload of a command's result, to answer a retry. This record tracks one such payload. */
+/** Describes the data (payload) of one command's result. The session `owner` keeps that data, in case the client retries. */
 export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly owner: Owner;
   /** The command's number in its session. */
@@ -11,7 +11,10 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly bytes: number;
 }
 
-/** A session keeps a result's payload to answer retries. This function creates its list node for `KeptPayloads.add`. */
+/**
+ * A session keeps the payload of a result, to answer retries. This function creates the record with which `KeptPayloads`
+ * tracks the size and the log index of that payload.
+ */
 export function newPayload<Owner>(
   owner: Owner,
   sequence: number,

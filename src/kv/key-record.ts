@@ -83,14 +83,14 @@ export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) =>
 }
 
 /**
- * A `ByteReader` that removes the lease and expiry fields from a message. First decode the message with this reader:
- * `decodeLifetime()` marks those fields. Then call `kept()` to get the message without them.
+ * Removes the lease and expiry fields from a message, because old clients cannot decode them. First decode the whole message
+ * with this reader, so that it learns where those fields are. Then `kept()` returns the message without them.
  */
 class LifetimeCutter extends ByteReader {
   readonly #parts: Bytes[] = [];
   #partStart = 0;
 
-  /** Removes the bytes from `start` to the current read offset. The method `kept` returns the message without them. */
+  /** Marks the bytes from `start` to the read position for removal. `kept()` later returns all the other bytes. */
   cutFrom(start: number): void {
     this.#parts.push(this.source.subarray(this.#partStart, start));
     this.#partStart = this.offset;

@@ -25,8 +25,8 @@ const visitsPerCheck = 32;
 const rowOverheadBytes = 24;
 
 /**
- * Reads one page of a range-read from the store, and writes it to `output` as range-read.ts describes it. `revision` is the
- * present revision of the store. `read.revision` must be 0 (for the present one) or a revision that the store still has.
+ * Reads one page of keys from the store, and encodes it into `output`. range-read.ts describes the format.
+ * Reads at `read.revision`, which the store must still have. If that is 0, reads at `revision`, the store's current one.
  */
 export function writePage(
   output: ByteWriter,
@@ -54,7 +54,7 @@ export function mayVisit(visits: number, bytes: number, limits: PageLimits): boo
   return visits % visitsPerCheck !== 0 || limits.hasTime();
 }
 
-/** Writes the rows of a page. */
+/** A range read returns its result in parts, called pages. This class encodes the rows of one page. */
 class PageWriter {
   /** The number of keys that were found. */
   count = 0;
@@ -83,8 +83,8 @@ class PageWriter {
   }
 
   /**
-   * Writes this page's rows. If another page follows, returns the request fields that change for it, such as the remaining
-   * key range. Otherwise returns undefined.
+   * Writes the rows of one page. Returns undefined if this is the last page. Otherwise returns where the next page
+   * continues: the remaining keys, or the revision if the read lists the versions of one key.
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;
@@ -93,7 +93,10 @@ class PageWriter {
     return rest === undefined ? undefined : { keys: rest };
   }
 
-  /** Writes the versions of a key, newest first. The next page continues with the older ones. */
+  /**
+   * Writes the versions of a key into the page, newest first. If the page ends early, returns the revision at which the next
+   * page starts. Returns undefined if the read is complete.
+   */
   #versions(key: Bytes): Partial<RangeRead> | undefined {
     let last = 0;
     for (const version of this.#store.versions(userKey(key), this.#sequence)) {
@@ -112,7 +115,9 @@ class PageWriter {
     return undefined;
   }
 
-  /** Writes the rows of a range. Returns the range that is left for the next page. */
+  /**
+   * Adds the keys of a range to the page. Returns the rest of the range for the next page, or undefined if the read is done.
+   */
   #range({ start, end }: KeyRange): KeyRange | undefined {
     const { isReverse } = this.#read;
     const first = userKey(start);

@@ -23,7 +23,7 @@ import { visitedKeysMax } from "./state-limits.ts";
 export interface RangeRead {
   /** Selects the kind of result. With "versions", the read returns all retained versions of one key, newest first. */
   readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
-  /** Whether to begin with the last key of the range. */
+  /** Whether to read the keys in descending order. */
   readonly isReverse: boolean;
   /** The revision at which to read; 0 means the current one. If `reads` is "versions", later versions are left out. */
   readonly revision: number;

@@ -67,7 +67,7 @@ export const statuses = [
 
 export type Status = (typeof statuses)[number];
 
-/** True for the statuses that an applied command can return, false for all others. See `isDecided`. */
+/** True if the status is the final result of an applied command, whether that command succeeded or failed. */
 const decided = {
   OK: true,
   ErrNoKey: true,
@@ -115,8 +115,8 @@ export function statusOf(number: number): Status | undefined {
 }
 
 /**
- * Whether this status means that the state machine ran the command, successfully or not. Such a result is final: resending
- * the command with a new sequence number would apply it twice.
+ * Whether the state machine has run a command that got this status, with or without success. If so, the client must not
+ * resend the command with a new sequence number, because the command would run twice.
  */
 export function isDecided(status: Status): status is DecidedStatus {
   return decided[status];

@@ -27,7 +27,10 @@ import {
   sessionsMax,
 } from "./state-limits.ts";
 
-/** A command's result, kept to answer retries. `payload` is undefined if it was too long, or was dropped to free memory. */
+/**
+ * A command's result, kept to answer retries. `payload` is the data that the command returned. It is undefined if the data
+ * was too long to keep, or was dropped later to free memory.
+ */
 interface KeptResult {
   readonly status: Status;
   readonly revision: number;
@@ -39,7 +42,7 @@ interface Session {
   /** The id of the user who opened the session. Commands of other users get ErrSessionEnded. */
   readonly principal: number;
   readonly bornMs: number;
-  /** When the session's last command was applied, in ms on the cluster's lease clock; at least `bornMs`. */
+  /** The time of the session's last command, in ms on the clock that expires leases. At least `bornMs`. */
   activeMs: number;
   /** The log index of the session's last command. `load` uses it to restore the least-recently-used order of sessions. */
   activeIndex: number;
@@ -49,8 +52,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * The result payloads that this session keeps for retries, oldest first. Undefined until the first one: most sessions have
-   * none. `SessionTable.#payloads` tracks the payloads of all sessions, to limit their total memory.
+   * The data that this session's commands have returned, kept to answer retries, oldest first. Most sessions have no such
+   * data, so the array is created on first use. All sessions share one memory limit for this data.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -95,13 +98,14 @@ export class SessionTable {
   /** All sessions, the least recently used first. */
   readonly #byActivity = new LinkedList<Place>();
   /**
-   * Sessions whose record in the store must still be written or deleted. A new session may reuse the name of an ended
-   * session. The ended session then comes first in this list, so its deletion cannot remove the new record.
+   * The sessions that must still be saved to the store, or deleted from it. The order matters when a new session has the
+   * name of an ended one. Both use the same store key, so the deletion of the old session comes first.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
-   * The latest creation time (`bornMs`) of any evicted session. A session may open only if it was created after this time.
-   * Otherwise a late retry could reopen an evicted session, and its command would be applied twice.
+   * The table refuses to open a session that its client created at or before this time. Evicting a session raises this time
+   * to at least the session's creation time (`bornMs`). So a late retry cannot reopen that session and apply a command
+   * twice.
    */
   #bornFloorMs: number;
   readonly #payloads = new KeptPayloads<Session>();
@@ -170,8 +174,9 @@ export class SessionTable {
   }
 
   /**
-   * Drops the result data that these users' sessions keep for retries. A retry then gets ErrResultGone: "succeeded, but the
-   * result is lost". The results of failed commands stay, because they reveal no values.
+   * Called when these users lose permissions. Their sessions keep results for retries, which may contain values that the
+   * users may no longer read. So this method drops that data, and a retry gets ErrResultGone. The results of failed commands
+   * stay, because they contain no values.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;
@@ -299,7 +304,7 @@ function isExpired(session: Session, clockMs: number): boolean {
   return clockMs - session.activeMs > sessionLifeMs;
 }
 
-/** Returns the kept result of a command that the client has retried, or ErrResultGone if its payload was dropped. */
+/** Returns the answer to a retried command: its saved result. Returns ErrResultGone if the result's data was not kept. */
 function resultOf({ status, revision, payload }: KeptResult): Result {
   return payload === undefined ? plainResult("ErrResultGone", revision) : { status, revision, payload };
 }
@@ -364,8 +369,8 @@ function decodeSession(name: string, record: Bytes): Session {
 }
 
 /**
- * Decodes one stored result and appends it to `session.results`. If the result was stored with its payload, also adds an
- * item to `session.payloads`.
+ * A session saves the results of its commands, to answer retries. This function decodes the result of command number
+ * `sequence` into `session.results`. If the result has a payload, also lists it in `session.payloads`.
  */
 function decodeKeptResult(reader: ByteReader, session: Session, sequence: number): void {
   const status = statusOf(reader.u8());

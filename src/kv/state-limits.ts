@@ -19,18 +19,21 @@ export const sessionResultsMax = 256;
 /** The maximum length of a session's name, in bytes. The client library generates names of 21 bytes. */
 export const sessionNameBytesMax = 64;
 /**
- * The highest timestamp that a command may carry, in ms: the maximum of a Date. The cluster's clock never goes back, so
- * without this limit a single timestamp near 2 ** 53 would make all later time arithmetic inexact.
+ * The highest timestamp that a command may carry, in ms: the maximum of a Date. Numbers above 2 ** 53 are inexact, so the
+ * cluster's clock must stay below that. The clock never goes back, so one huge timestamp would break it forever.
  */
 export const commandTimeMsMax = 8_640_000_000_000_000;
-/** A session keeps a result's payload only up to this many bytes. If the payload is larger, a retry gets ErrResultGone. */
+/**
+ * The servers keep the result of a command, so that they can answer a retry. If the result has more than this many bytes of
+ * data, they do not keep the data, and a retry gets ErrResultGone.
+ */
 export const keptPayloadBytesMax = 1024;
 /**
  * Sessions keep the payloads of results, to answer retries. If all payloads together take more than this many bytes, the
  * oldest are dropped. Each payload counts as its size plus `keptPayloadOverheadBytes`.
  */
 export const keptPayloadsBytesMax = 32 * 1024 * 1024;
-/** The estimated bookkeeping memory, in bytes, for each result payload that a session keeps for retries. */
+/** Sessions keep the payloads of results, to answer retries. Each payload needs about this many extra bytes of memory. */
 export const keptPayloadOverheadBytes = 128;
 /**
  * The maximum number of keys that one transaction may visit.
@@ -82,17 +85,17 @@ export const renewalsMax = 1024;
 export const expireCountMax = 4096;
 /** An `expire` command stops after this many bytes of keys and values. The next `expire` command continues the work. */
 export const expireBytesMax = 4 * 1024 * 1024;
-/** The maximum number of users. Deleting a role may rewrite all users' records, and blocks the event loop meanwhile. */
+/** The maximum number of users. It is low because deleting a role may rewrite every user, which blocks the event loop. */
 export const usersMax = 4096;
 /** At most this many roles exist. Every replica holds them in memory. */
 export const rolesMax = 4096;
-/** Once users and roles take this many bytes, additions are refused, so that the full list still fits into one reply. */
+/** The list of all users and roles must fit into one reply. Once they take this many bytes, nothing more can be added. */
 export const userBytesMax = 1024 * 1024;
 /** The maximum number of roles per user. It bounds the time for merging their permissions, which blocks the event loop. */
 export const userRolesMax = 32;
 /** The maximum number of permissions per role. It bounds the cost of changing a role, which rewrites the whole list. */
 export const rolePermissionsMax = 256;
-/** The maximum length of the start or end key of a permission's range, in bytes. It keeps permission checks fast. */
+/** A permission covers a range of keys. To keep checks fast, each bound of that range has at most this many bytes. */
 export const boundBytesMax = 1024;
 /** The state machine remembers this many recent `kvraft auth reset` ids, so that it does not apply a reset twice. */
 export const resetsKept = 16;

@@ -156,28 +156,28 @@ export class StateMachine {
     return this.#findRow((row) => row.timeMs <= timeMs);
   }
 
-  /** Returns roughly when `revision` was written, in ms on the cluster's lease clock. Requires an uncompacted revision. */
+  /** Returns roughly when `revision` was written, in ms on the clock that expires leases. `revision` must be readable. */
   timeOf(revision: number): number {
     return this.#state.events.timeOf(revision) ?? this.clockMs;
   }
 
   /**
-   * Returns a target revision for a compaction that leaves about `bytes` bytes of history. The result is at least
-   * `compactRevision`.
+   * Returns the revision up to which to compact, so that about `bytes` bytes of history remain. The result is never below
+   * the revision of the last compaction (`compactRevision`).
    */
   revisionBeforeBytes(bytes: number): number {
     const all = this.#state.events.bytes;
     return this.#findRow((row) => all - row.bytesBefore >= bytes);
   }
 
-  /** The cluster's lease clock as of the last applied command, in ms. It never goes back. */
+  /** The time of the last applied command, in ms on the clock that the cluster uses to expire leases. Never goes back. */
   get clockMs(): number {
     return this.#state.clockMs;
   }
 
   /**
-   * The difference between the cluster's two clocks, in ms: wall time minus lease time (see replica/cluster-time.ts).
-   * Only a `clock` command changes it, so all replicas agree on it.
+   * The cluster measures leases with its own clock (replica/cluster-time.ts). Add this many ms to that clock to get the
+   * cluster's wall time. Only a `clock` command changes the offset, so all replicas agree on it.
    */
   get wallOffsetMs(): number {
     return this.#state.wallOffsetMs;
@@ -202,7 +202,7 @@ export class StateMachine {
     return this.#state.boots;
   }
 
-  /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
+  /** Increases whenever the map `boots` may have changed, so that callers know when to read the map again. */
   get bootsChanges(): number {
     return this.#state.bootsChanges;
   }
@@ -310,9 +310,9 @@ export class StateMachine {
   }
 
   /**
-   * Writes one page of a range read to `output`. The revision to read must lie between `compactRevision` and the current
-   * revision, or be 0 for the current state. `leaseMs` is the current time on the cluster's lease clock. It is used to
-   * compute the remaining time of each listed lease.
+   * Writes one page of a range read to `output`. The requested revision must be 0 (the current state), or lie between
+   * `compactRevision` and the current revision. `leaseMs` matters only for a read of leases: it is the cluster's current
+   * time, from which their remaining time is computed.
    */
   writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
@@ -333,8 +333,8 @@ export class StateMachine {
   }
 
   /**
-   * Checks a command against its session, and returns whether to apply it, refuse it, or repeat its earlier result. Changes
-   * nothing. The leader calls this before it proposes the command.
+   * A client may send the same command twice. This method looks up the command's sequence number in the client's session. It
+   * returns the action: apply, refuse, or repeat the saved result. Changes nothing. The leader calls it before proposing.
    */
   admit(stamp: SessionStamp, principal: number): Admission {
     return this.#sessions.admit(stamp, principal, this.#state.clockMs);
@@ -380,7 +380,7 @@ export class StateMachine {
     this.#hash = mix(this.#hash, index);
   }
 
-  /** Mixes a command and its result into the rolling hash that replicas compare, and returns the result. */
+  /** Adds a command and its result to `#hash`. Replicas compare this hash to check that they agree. Returns `result`. */
   #noteResult(data: Bytes, result: Result): Result {
     const { status, revision, payload } = result;
     this.#hash = mix(mix(crc32(data, this.#hash), statusNumber(status)), revision);
@@ -389,8 +389,8 @@ export class StateMachine {
   }
 
   /**
-   * Fails a committed command with ErrPermissionLost instead of running it. The result is still recorded in the session,
-   * because a gap in the sequence numbers would block the client's later commands.
+   * A command is committed, but its sender has lost the permission. Skips the command and returns ErrPermissionLost. The
+   * session still records this result. Otherwise the client's later commands would be refused as out of order.
    */
   #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
     const denial = plainResult("ErrPermissionLost", this.revision);
@@ -488,15 +488,15 @@ interface Meta {
   readonly level: number;
   readonly revision: number;
   readonly clockMs: number;
-  /** The same moment as `clockMs`, but as wall time, in ms since 1970. */
+  /** The cluster's date and time at the last applied command, in ms since 1970. */
   readonly wallMs: number;
   readonly bornFloorMs: number;
   readonly hash: number;
   /** The oldest revision that can be read. */
   readonly compactRevision: number;
-  /** The approximate size of all changes since the history began, in bytes. */
+  /** The approximate total size of all key changes ever recorded, in bytes. Discarding old history does not lower it. */
   readonly historyBytes: number;
-  /** The store key at which the next scan for expired keys starts: see `ExpiryIndex.walkFrom`. */
+  /** The next scan for expired keys starts at this key of the expiry index. Before it, the index has only tombstones. */
   readonly walkFrom: Bytes;
 }
 
@@ -528,8 +528,8 @@ export function encodeMeta(meta: Meta): Bytes {
 }
 
 /**
- * Reads the state's metadata from the store. Returns `emptyMeta` if there is none. If the stored feature level is above
- * `supported`, the rest of the record may have an unknown format, so this function stops and throws LEVEL.
+ * Reads the state's metadata from the store, or returns `emptyMeta` if there is none. Throws LEVEL if the stored feature
+ * level is above `supported`: a newer release wrote the record, and its format may be unknown.
  */
 export function readMeta(store: Pick<Store, "get">, supported = supportedLevel): Meta {
   const record = store.get(metaKey);

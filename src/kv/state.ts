@@ -9,7 +9,7 @@ import { UserTable } from "./users/user-table.ts";
 
 /** Callbacks for the audit log. The state machine calls them when users or roles change, and when it denies a command. */
 export interface UsersListener {
-  /** Users or roles have changed. `author` is the name of the user who sent the command, if there is one. */
+  /** Called after a command has changed users or roles. `author` is the sender's user name, or undefined if it has none. */
   changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
   /** Called when a committed command or lease renewal is skipped, because the user `principal` lacks the permission. */
   denied(type: string, principal: number): void;
@@ -33,13 +33,16 @@ export interface State {
   usersListener: UsersListener | undefined;
   /** The keys that have a time to live, sorted by approximate expiry time. */
   readonly expiries: ExpiryIndex;
-  /** The cluster's lease clock as of the last applied command, in ms. It never goes back. */
+  /** The time of the last applied command, in ms, on the clock by which leases expire. It never decreases. */
   clockMs: number;
   /** Add this to `clockMs` to get the cluster's wall time, in ms since 1970. */
   wallOffsetMs: number;
-  /** Maps each node id to the node's last boot (process start) that a leader has accepted. See admitted-boots.ts. */
+  /**
+   * For each node id, the node's latest boot (process start) that a leader has written to the log. Members use it to detect
+   * a rolled-back data folder. See admitted-boots.ts.
+   */
   boots: Map<string, BootRow>;
-  /** A change counter for `boots`. Callers compare it to detect that their cached copy is stale. */
+  /** Grows by 1 at each update of `boots`. A caller can remember the number to notice later updates. */
   bootsChanges: number;
 }
 
@@ -56,8 +59,8 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Converts a command's timestamp (`timeMs`) from the cluster's lease clock to wall time, in ms since 1970. The lease clock
- * never goes back. So if the state's `clockMs` is later than the timestamp, converts `clockMs` instead.
+ * Returns the wall time of a command, in ms since 1970. `timeMs` is the command's timestamp on the cluster's lease clock.
+ * That clock must never go back, so a timestamp older than the state's time (`clockMs`) counts as `clockMs`.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

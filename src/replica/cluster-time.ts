@@ -12,20 +12,20 @@ import type { Message, NodeId, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
- * An idle leader writes the cluster's time to the log at this interval, in ms. If all nodes restart, the clock for leases
- * jumps back to the last time in the log. This interval limits the jump.
+ * If all nodes restart, the clock that expires leases jumps back to the last time in the log. To keep this jump small, an
+ * idle leader writes the time to the log at this interval, in ms.
  */
 const clockEntryEveryMs = 60_000;
 /**
- * While leases exist, an idle leader writes the time of the lease clock to the log at this interval, in ms. If all nodes
- * restart, the clock goes back to the last logged time. That extends a lease by at most this interval.
+ * If all nodes restart, the clock by which leases expire goes back to the last time in the Raft log. So while leases exist,
+ * an idle leader logs the time at this interval, in ms. A restart then extends a lease by at most this interval.
  */
 const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
 const wallCheckEveryMs = 1_000;
 /**
- * The leader corrects the wall time of the cluster when it differs from the median of the voters' wall clocks by this
- * many milliseconds or more.
+ * The cluster's wall time follows the median of the voters' wall clocks. When the two differ by this many ms or more, the
+ * leader corrects the cluster's wall time.
  */
 const wallOffMsMax = 100;
 
@@ -48,14 +48,14 @@ export interface ClusterTimeOptions {
 }
 
 /**
- * The leader's record of one voter in the current term. `heardAtMs` is when the voter's last reply arrived. `heardAtMs` and
- * `wallAtMs` use the leader's monotonic clock.
+ * The leader keeps this record for each voter that has replied in the current term. `heardAtMs` is the time of the last
+ * reply, on the leader's monotonic clock.
  */
 interface Voter {
   heardAtMs: number;
   /**
-   * `wallMs` is the voter's latest reported wall clock reading, in ms since 1970, or undefined if it has reported none.
-   * `wallAtMs` is when that report arrived.
+   * A voter reports its wall clock in some replies. `wallMs` is the last report, in ms since 1970, or undefined before the
+   * first one. `wallAtMs` is when that report arrived, on the leader's monotonic clock.
    */
   wallMs: number | undefined;
   wallAtMs: number;
@@ -74,41 +74,44 @@ interface Voter {
  */
 export class ClusterTime {
   readonly #options: ClusterTimeOptions;
-  /** The term in which this node leads and serves requests. 0 while it does not. */
+  /** The current term if this node is the leader and is ready for requests. Otherwise 0. */
   #servedTerm: Term = 0;
   /**
-   * The time on the cluster's lease clock, in ms, at the local monotonic time `#atMs`. Valid only while this node leads and
-   * serves requests.
+   * At its last update, the cluster's lease clock showed `#leaseMs`, and this node's monotonic clock showed `#atMs`. Both
+   * are valid only while this node leads and serves requests.
    */
   #leaseMs = 0;
   #atMs = 0;
-  /** The cached result of `#stopsAtMs`. The lease clock does not pause before this monotonic time, in ms. */
+  /**
+   * The lease clock pauses when the leader loses its quorum or stops applying entries. It cannot pause before this monotonic
+   * time, in ms. This field caches `#stopsAtMs`.
+   */
   #runsUntilMs = 0;
   /**
-   * The last time (monotonic clock, in ms) at which `check` found newly applied entries, or nothing left to apply. When this
-   * time is `electionMs` old, the clock for leases pauses. `#applied` is the applied index at the last `check`.
+   * When this leader last made progress (monotonic clock, in ms). Progress means that it applied entries, or had none to
+   * apply. After `electionMs` without progress, the clock by which leases expire pauses.
+   * `#applied` is the applied index at the last `check`.
    */
   #progressAtMs = 0;
   #applied = 0;
   /**
-   * Heartbeats carry the time of the cluster's lease clock. If this node becomes the leader, it continues that clock from
-   * `#toldMs` or later.
+   * The leader sends the time of the lease clock in each heartbeat, so that the next leader can continue from that time.
    *
-   * - `#toldMs`: the highest time in a heartbeat that this node has sent or received in the term `#toldTerm`, in ms
-   * - `#toldAtMs`: when this node sent or received that heartbeat, in monotonic ms
+   * - `#toldMs`: the highest such time that this node has sent or received in the term `#toldTerm`, in ms
+   * - `#toldAtMs`: when this node sent or received it, in ms on the local monotonic clock
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * Whether the leader must propose a `clock` command before any other command. The cluster's time stops during an election,
-   * for example. Its wall time is then behind the real time, and the `clock` command corrects it.
+   * True if the cluster's clock has paused, for example during an election, and may now be behind the real time.
+   * The leader must then correct it with a `clock` command, before it proposes any other command.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
-  /** The timestamp of this leader's last command, in ms on the cluster's lease clock. 0 before its first command. */
+  /** The time that this leader wrote into its last command, or 0 if none. In ms, on the clock that expires leases. */
   #stampedMs = 0;
   /** The voters that have replied to this node in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
@@ -118,7 +121,7 @@ export class ClusterTime {
     this.#options = options;
   }
 
-  /** This node's estimate of the current time on the cluster's lease clock, in ms. Clients get this value. */
+  /** The members share a clock that expires leases. Returns an estimate of its current time, in ms. Clients get this. */
   get leaseMs(): number {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
@@ -140,8 +143,8 @@ export class ClusterTime {
   }
 
   /**
-   * Whether `timeMs` is more than `byMs` ahead of the cluster's lease clock. Compares with the last command's timestamp
-   * first, which usually saves reading the clock.
+   * Whether `timeMs` is more than `byMs` in the future, on the clock that expires leases. The first comparison is only a
+   * shortcut: it usually avoids reading the clock.
    */
   isAhead(timeMs: number, byMs: number): boolean {
     return timeMs > this.#stampedMs + byMs && timeMs > this.leaseMs + byMs;
@@ -153,8 +156,9 @@ export class ClusterTime {
   }
 
   /**
-   * Sets `timeMs` of an outgoing message. A heartbeat carries the time of the cluster's lease clock. A reply to a heartbeat
-   * or to a vote request carries the time of this node's wall clock.
+   * Sets `timeMs` of an outgoing Raft message.
+   * - A heartbeat carries the clock by which leases expire, so that the next leader can continue that clock.
+   * - A reply to a heartbeat or vote request carries this node's wall clock. The leader uses the median of these clocks.
    */
   stamp(message: Message): void {
     if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
@@ -163,15 +167,16 @@ export class ClusterTime {
   }
 
   /**
-   * Records the time that a received Raft message carries. A leader sends the cluster's clock for leases, and a voter sends
-   * its own wall clock. For a voter's reply, also records when the reply arrived.
+   * Records the time that a received Raft message carries:
+   * - A leader's heartbeat has the time of the cluster's lease clock. This node needs it if it becomes the next leader.
+   * - A voter's reply can have the voter's wall time. This node also records when the reply arrived.
    */
   heard(message: Message): void {
     const { raft, clock } = this.#options;
     const { from, term } = message;
     if (term !== raft.term) return;
-    // There is a new leader, so forget the time that the old leader sent. In a partition, the old leader's lease clock may
-    // have run ahead. If this node later became leader and continued from that time, leases would expire too early.
+    // There is a new leader, so forget the time from the old leader's heartbeats (`#toldMs`). That time may be too high if
+    // the old leader was cut off from the majority. If this node later became leader and used it, leases would expire early.
     if (raft.leader === from && term > this.#toldTerm) {
       this.#toldTerm = term;
       this.#toldMs = 0;
@@ -188,10 +193,11 @@ export class ClusterTime {
   }
 
   /**
-   * Call before proposing a command, and propose only if the result is true.
+   * Brings the cluster's clocks up to date for the next command. Call this before each proposal, and propose only if it
+   * returns true.
    *
-   * Updates the lease clock. If the cluster's wall time needs a correction, proposes a `clock` command. Returns false if
-   * that proposal fails, or if this node is not a leader that is ready for requests.
+   * Returns false if this node is not a leader that serves requests. If the cluster's wall time needs a correction, this
+   * method first proposes a `clock` command. It also returns false if that proposal fails.
    */
   prepare(): boolean {
     this.#follow(this.#options.clock.monotonicMs());
@@ -200,32 +206,42 @@ export class ClusterTime {
     return !this.#isOffsetDue;
   }
 
-  /** Whether this node is a leader that serves requests, and its lease clock is not paused. */
+  /**
+   * Whether this node is a leader that serves requests and advances the clock by which leases expire. That clock pauses
+   * while the leader cannot commit or apply entries, because clients cannot renew their leases then.
+   */
   get isRunning(): boolean {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
     return this.#servedTerm !== 0 && nowMs <= this.#runsUntilMs;
   }
 
-  /** Returns and remembers the next command's timestamp, in ms on the clock that expires leases. Call `prepare` first. */
+  /**
+   * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also saves it, so that `check` can tell
+   * how long the log has been idle. Call `prepare` first.
+   */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);
     return this.#stampedMs;
   }
 
-  /** The timestamp that the next command would get, in ms on the cluster's lease clock. Call `prepare` first. */
+  /** Returns the next command's timestamp, in ms on the clock that expires leases. Call `prepare` first to update it. */
   get preparedMs(): number {
     return Math.floor(this.#leaseMs);
   }
 
-  /** The cluster's wall time for the next command, in ms since 1970. Call `prepare` first to update the clock. */
+  /** The cluster's wall time for the next command, in ms since 1970. This getter reads no clock: call `prepare` first. */
   get preparedWallMs(): number {
     return this.preparedMs + this.#offsetMs;
   }
 
   /**
-   * Called several times a second. The leader checks that it still applies entries. It also writes the current time to the
-   * log if the log has been idle for long, or if the cluster's wall time differs too much from the voters' clocks.
+   * Called several times a second. A leader records whether it still applies entries. It also proposes a `clock` command,
+   * which puts the current time into the Raft log, in these cases:
+   *
+   * - The leader is new, or the clock by which leases expire was paused.
+   * - No entry has carried the time for a long while.
+   * - The cluster's wall time differs too much from the voters' clocks.
    */
   check(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -234,8 +250,8 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
-    // While the lease clock is paused, the cluster's wall time keeps falling behind. Do not correct it yet: every call would
-    // add another `clock` command to the log.
+    // The cluster's wall time is the lease clock plus an offset. While the lease clock is paused, any new offset is soon
+    // wrong again. So do not correct the offset now, or every call would add a `clock` command to the log.
     if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
@@ -245,8 +261,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the time for a heartbeat, read from the clock by which leases expire. That clock must not advance during an
-   * election. So a new leader repeats the last known time until it begins to serve requests.
+   * Each heartbeat tells the followers the time on the clock that expires leases. Returns that time.
+   * Clients cannot renew leases until a new leader serves requests. So until then, the leader repeats the last known time.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -267,8 +283,8 @@ export class ClusterTime {
   }
 
   /**
-   * On a leader that serves requests, advances the lease clock, or starts it if the term is new. On other nodes, marks the
-   * clock as stopped. `nowMs` is the monotonic time.
+   * Updates the cluster's lease clock to the monotonic time `nowMs`. Only a leader that serves requests runs this clock. In
+   * a new term, the leader starts the clock from the last time that it knows.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -299,8 +315,9 @@ export class ClusterTime {
   }
 
   /**
-   * The lease clock pauses if the leader hears from no quorum, or makes no progress in applying entries, for one election
-   * timeout. Returns the monotonic time, in ms, at which that would happen.
+   * Returns when the lease clock must pause, in monotonic ms. That is one election timeout after the earlier of these:
+   * - the leader's last contact with a quorum
+   * - the last time that the leader applied an entry, or had none to apply
    */
   #stopsAtMs(nowMs: number): number {
     return Math.min(this.quorumAtMs(nowMs), this.#progressAtMs) + this.#options.electionMs;
@@ -308,8 +325,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // The lease clock must not count time in which the leader had no quorum. The leader detects such a gap from the time of
-    // each voter's last reply. So update the clock first, before this reply overwrites that time.
+    // This reply may end a period without a quorum, and leases must not age during such a period. So update the lease
+    // clock before recording the reply. Afterwards, the reply times would no longer show the gap.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -325,7 +342,10 @@ export class ClusterTime {
     }
   }
 
-  /** Estimates a voter's wall clock from the time that it last reported. Undefined if this term has no such report. */
+  /**
+   * Estimates a voter's wall clock: the last value that the voter reported, plus the time since then. Returns undefined if
+   * the voter has reported no value in this term.
+   */
   #wallOf(id: NodeId, nowMs: number): number | undefined {
     if (id === this.#options.nodeId) return this.#ownWallMs;
     const voter = this.#heardTerm === this.#servedTerm ? this.#voters.get(id) : undefined;
@@ -333,8 +353,8 @@ export class ClusterTime {
   }
 
   /**
-   * Each voter has an offset: its wall clock minus the cluster's lease clock. Returns the median of these offsets. If no
-   * quorum has reported its wall clocks yet, returns the current `#offsetMs`.
+   * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock, as the median over all voters.
+   * Until a quorum has reported its clocks, returns the value that is already in use.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

@@ -26,8 +26,8 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * State hashes are kept for at most this many log indexes; the oldest are dropped. A node that lags further behind is not
- * checked for corruption until it has caught up.
+ * To detect corruption, nodes compare hashes of their state at certain log indexes. A node keeps the hashes for this many of
+ * the newest indexes. If it lags further behind, it has nothing to compare with until it catches up.
  */
 const checkpointsMax = 64;
 
@@ -35,7 +35,7 @@ export class CorruptionCheck {
   readonly #options: CorruptionCheckOptions;
   /** For each log index, the hash of each node's state after the node had applied that entry. This node is included. */
   readonly #hashes = new Map<Index, Map<NodeId, number>>();
-  /** The last log index at which this node's state hash matched the majority's. */
+  /** The highest log index at which this node had the same state hash as a majority. Used only in the error message. */
   #agreedIndex = 0;
 
   constructor(options: CorruptionCheckOptions) {
@@ -43,8 +43,8 @@ export class CorruptionCheck {
   }
 
   /**
-   * Called with the state hash after each applied entry. Every `everyEntries` entries, sends the hash to the peers and
-   * compares it with theirs.
+   * Called after each applied entry, with the hash of the state. If `index` is a multiple of `everyEntries`, sends the hash
+   * to the peers, and compares it with their hashes for the same index.
    */
   applied(index: Index, hash: number): void {
     const { everyEntries, nodeId, tell } = this.#options;

@@ -14,7 +14,10 @@ export interface TimedWrite {
   committedMs: number;
 }
 
-/** The meter keeps timestamps for this many recent log writes. That is enough: usually only a few writes are uncommitted. */
+/**
+ * To measure commit latency, the meter needs the start time of each log write until it commits. It keeps the times of this
+ * many recent writes. Usually only a few are uncommitted.
+ */
 const timedWritesMax = 1024;
 
 /**
@@ -34,7 +37,7 @@ export class DriverMeter {
   appends = 0;
   /** The number of Raft messages that could not be sent, because the peer was not connected or the send queue was full. */
   failedSends = 0;
-  /** How long the store has been stalled while committed entries wait to be applied, in ms. 0 if it is not stalled. */
+  /** For how many ms committed entries have waited for the store while its worker thread made no progress. Normally 0. */
   storeHeldUpMs = 0;
   readonly logSync = new Histogram();
   /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */
@@ -87,7 +90,9 @@ export class DriverMeter {
     this.#unsynced = undefined;
   }
 
-  /** The driver calls this before it applies entries. Records the commit latency of each newly committed log write. */
+  /**
+   * Called before the driver applies entries. For each newly committed write to the log, records how long the commit took.
+   */
   applyBegins(): void {
     this.turns++;
     const nowMs = this.#clock.monotonicMs();

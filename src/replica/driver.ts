@@ -27,13 +27,13 @@ export interface DriverOwner {
   send(message: Message): boolean;
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /** Called when the reads registered by `readIndex(context)` may be answered: their read index is confirmed and applied. */
+  /** Called when this node has applied enough of the log to answer the reads that wait on `readIndex(context)`. */
   readable(context: number): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
   /** Called after a committed configuration entry (a change of the members) was applied. */
   configurationApplied(): void;
-  /** All entries up to `index` are applied. */
+  /** Called after each log entry is applied, with the index of that entry. */
   reached(index: Index): void;
   /** Called when the leader `from` no longer has the log entries that this node needs. This node must fetch a snapshot. */
   snapshotOffered(from: NodeId): void;
@@ -68,8 +68,8 @@ export interface DriverOptions {
 }
 
 /**
- * Entries are applied in slices of at most this many bytes. Between slices the driver checks its time budget,
- * `applyTurnMs`.
+ * The driver applies entries in batches of at most this many bytes. Between batches, it checks whether it has used up its
+ * time for this turn of the event loop (`applyTurnMs`).
  */
 const applySliceBytesMax = 128 * 1024;
 /**
@@ -82,8 +82,8 @@ const applyTurnMs = 4;
  */
 const saveSliceSessions = 512;
 /**
- * While the driver saves client sessions for a memtable flush, it applies at most this many bytes of entries at a time. Each
- * entry may change one more session. With a high limit, sessions could change faster than the driver saves them.
+ * Before a memtable flush, the driver must save all changed client sessions. Meanwhile it applies entries, which change more
+ * sessions. So it applies at most this many bytes of entries at a time. Otherwise the saving might never finish.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -92,8 +92,8 @@ const savingSliceBytesMax = 16 * 1024;
  */
 const pressedTickBytesMax = 512 * 1024;
 /**
- * If the driver applies at most `fewEntriesMax` entries in `writeRateTicks` ticks, the write load is low. The store then
- * does extra merges to free disk space.
+ * Every `writeRateTicks` ticks, the driver counts the entries that it applied in that time. With `fewEntriesMax` or fewer,
+ * it tells the store that the load is low. The store uses the quiet time for extra compactions, which free disk space.
  */
 const writeRateTicks = 200;
 const fewEntriesMax = 200;
@@ -139,10 +139,7 @@ export class Driver {
   #configuration: Configuration;
   /** While this is true, a snapshot is replacing the state, and no entry may be applied. */
   #isInstalling = false;
-  /**
-   * The index of the last entry whose effects are in the store's files, or in an immutable memtable that is being
-   * flushed.
-   */
+  /** The last log index that the store has flushed to its files, or is flushing now. */
   #sealedIndex: number;
   /** Whether `sealUpTo` has requested a memtable flush that has not started yet. */
   #isSealAsked = false;
@@ -153,14 +150,14 @@ export class Driver {
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * `#hasWaited` is true if committed entries had to wait for the store since the last tick. `#workerSlices` is the store's
-   * progress counter at the last tick. If entries had to wait and the counter has not changed, the store is stalled.
+   * These two fields detect a stalled store. `#hasWaited` is true if the store has delayed committed entries since the last
+   * tick. `#workerSlices` is the store's count of background work steps at that tick. A delay without a new step is a stall.
    */
   #hasWaited = false;
   #workerSlices = 0;
   /**
-   * The driver measures the write rate in intervals. `#writeRateTicks` counts the ticks of the current interval, and
-   * `#writeRateIndex` is the applied index at its start.
+   * The driver regularly tells the store whether the write load is low. `#writeRateTicks` counts the ticks since the last
+   * report. `#writeRateIndex` was the applied index at that report.
    */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
@@ -204,8 +201,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a command. If Raft accepts it, schedules a run of the driver. A refusal schedules no run: otherwise a caller
-   * that retries on every run would cause a busy loop.
+   * Proposes a command, and wakes the driver only if Raft accepts it. A caller may retry a refused command each time the
+   * driver runs. If a refusal also woke the driver, that would be a busy loop.
    */
   start(command: Bytes): StartResult {
     const result = this.#raft.start(command);
@@ -214,8 +211,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a membership change; `data` is the encoded new configuration. Wakes the driver only if Raft accepts the change.
-   * So a caller can retry a refused change whenever the driver runs, without causing a busy loop.
+   * Proposes a membership change. `data` is the encoded new configuration. A caller may retry a refused change each time the
+   * driver runs. To avoid a busy loop, only an accepted change wakes the driver.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);
@@ -290,7 +287,7 @@ export class Driver {
     this.#raft.reportUnreachable(id);
   }
 
-  /** Makes sure that `#drain` runs after all input of this turn of the event loop. */
+  /** Schedules one run of the driver's work (`#drain`). It runs after all input of this turn of the event loop. */
   schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -343,8 +340,8 @@ export class Driver {
   };
 
   /**
-   * Runs one tick, even if the timer is several ticks late. If the process was paused, first lets the event loop deliver
-   * waiting messages. Otherwise the tick could start an election although a heartbeat has arrived.
+   * Runs one Raft tick, even if several are overdue. After a pause of this process, a heartbeat may wait unread in a socket.
+   * So a very late tick lets the event loop read the sockets first. Otherwise it could start a needless election.
    */
   #onTimer(): void {
     if (this.#isStopped) return;
@@ -375,11 +372,11 @@ export class Driver {
   }
 
   /**
-   * Reports to Raft whether the store is stalled, because a node with a stalled store must not lead. A slow store that
-   * still makes progress is not stalled.
+   * Tells Raft whether the store is stuck, because then this node must not lead. "Stuck" means that since the last check,
+   * the driver had to wait for the store, and the store's background work made no progress.
    */
   #checkStore(): void {
-    // If the driver has not tried to apply entries since the last tick, it cannot know whether the store is stalled.
+    // The driver notices a stalled store only when it tries to apply entries. Return if it has not tried in this tick.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -406,7 +403,7 @@ export class Driver {
     this.#hasWaited ||= this.#appliedIndex < Math.min(commit, durable);
   }
 
-  /** Every `writeRateTicks` ticks, tells the store whether the write load is low. At low load, the store merges more. */
+  /** Every `writeRateTicks` ticks, tells the store whether writes are rare. If so, the store runs extra compactions. */
   #reportWriteRate(): void {
     if (this.#isInstalling) return;
     if (++this.#writeRateTicks < writeRateTicks) return;
@@ -416,8 +413,8 @@ export class Driver {
   }
 
   /**
-   * Starts a memtable flush. The flush must hold all effects of the applied entries, so first saves the changed client
-   * sessions to the store. Saves at most `sessionsMax` sessions. If more remain, returns false and starts no flush.
+   * Starts a memtable flush. Changes to client sessions are held outside the store, but the flush must include them. So this
+   * method first writes up to `sessionsMax` sessions to the store. If more remain, it returns false and starts no flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#options.machine.save(sessionsMax)) return false;
@@ -488,12 +485,12 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // The flush can start only when all changed client sessions are saved. Each applied entry may change another
-        // session. Save two extra sessions per entry, so that the number of unsaved sessions falls.
+        // The memtable flush must wait until all changed client sessions are saved. Meanwhile, each applied entry may change
+        // one more session. To catch up, save two extra sessions for each entry that was just applied.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // A full memtable can make `bytesMax` 0. So compute it after `#sealStore`, which replaces that memtable.
+      // Compute this after `#sealStore`, which starts an empty memtable. With a full memtable, the limit could be 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);
@@ -516,8 +513,8 @@ export class Driver {
   }
 
   /**
-   * Applies up to `bytesMax` bytes of committed entries, and returns how many entries it finished. Stops early at a
-   * command that needs more steps; the next call resumes it.
+   * Applies up to `bytesMax` bytes of committed entries. Returns the number of entries that it completed.
+   * A long command can pause before it is complete. This method then returns, and the next call continues that command.
    */
   #applySome(bytesMax: number): number {
     if (this.#taken.length === 0) this.#taken = this.#raft.takeCommitted(bytesMax);

@@ -6,22 +6,25 @@ import type { ClusterTime } from "./cluster-time.ts";
 import type { Driver } from "./driver.ts";
 
 /**
- * One `expire` command normally processes at most this many leases and keys, which takes about a millisecond. This limit
- * does not apply if the previous command left expired ones behind.
+ * One `expire` command normally deletes at most this many expired leases and keys, which takes about 1 ms. If more have
+ * expired, the following commands may be larger, until the leader has caught up.
  */
 const usualCount = 256;
 /**
- * When expired leases and keys pile up, the leader deletes this many per ms. If commits are slow, it keeps this rate by
- * deleting more with each `expire` command.
+ * When expired leases and keys pile up, the leader aims to delete this many per ms. For example, if the last `expire`
+ * command was proposed 10 ms ago, the next one may delete 800.
  */
 const backlogCountPerMs = 80;
 /**
- * When the leader falls behind with deleting expired keys, the delay from expiry to deletion grows. The leader then keeps
- * more full-size `expire` commands in flight: 1 if the delay has grown by `2 * delayStepMs`, 2 at `3 * delayStepMs`, and so
- * on. These commands also slow down the clients' writes.
+ * Keys can expire faster than the leader deletes them, so that it deletes them later and later. The leader tolerates it
+ * when this delay grows by `delayStepMs`. For each further `delayStepMs`, it keeps one more `expire` command of maximum
+ * size in flight. These commands also slow down the clients' writes.
  */
 const delayStepMs = 1_000;
-/** The most `expire` commands in flight during a backlog. Applying this many full-size commands takes about 250 ms. */
+/**
+ * When the leader is behind with deleting expired keys, it proposes up to this many `expire` commands without waiting for
+ * their results. Applying that many commands of the maximum size takes about 250 ms.
+ */
 const urgentCommandsMax = 16;
 
 export interface ExpiryOptions {
@@ -44,8 +47,8 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * When many keys expire at once, the leader deletes them late. This is the smallest delay since it fell behind, in ms. The
-   * leader deletes faster only if the delay grows above this value. So a shrinking backlog does not slow clients down.
+   * During a backlog, keys are deleted some time after they expire. This is the smallest such delay in the current backlog,
+   * in ms. Deleting faster slows down clients, so the leader does it only when the delay grows well above this value.
    */
   #leastDelayMs = 0;
 
@@ -60,14 +63,15 @@ export class Expiry {
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
-    // Check `isRunning` before `prepare`, to avoid an endless loop. While the cluster's lease clock is paused, `prepare`
-    // would propose a command. That proposal would make the driver call this method again.
+    // Call `prepare` only while the clock that expires leases is running. If that clock is paused, `prepare` proposes a
+    // time correction. Each proposal makes the driver call this method again, so the loop would never end.
     if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
   }
 
   /**
-   * Proposes an `expire` command if a lease or key has expired. Call after `ClusterTime.prepare` and before proposing a
-   * client's command. That command then sees no expired lease or key, unless the cluster is behind with removing them.
+   * Proposes an `expire` command if a lease or key has expired. Call this after `ClusterTime.prepare`, and before proposing
+   * a client's command. `expire` then comes first in the log, so the client's command sees no expired lease or key. The
+   * exception is a backlog: one `expire` command removes only a limited number of them.
    */
   proposeIfDue(): void {
     const { machine, time } = this.#options;

@@ -14,26 +14,29 @@ export interface FreshnessOptions {
   readonly appliedIndex: () => Index;
   /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
-  /** Returns the current time (monotonic clock, in ms). If the process was just suspended, returns its last tick's time. */
+  /**
+   * Returns the current time (monotonic clock, in ms). Right after the process was suspended, returns the time of its last
+   * tick instead. Otherwise messages that waited during the suspension would look new.
+   */
   readonly workedAtMs: () => number;
 }
 
 /**
- * Estimates how stale this node's data is, for stale reads. Each heartbeat carries the leader's commit index. Once this
- * node has applied that index, its data counts as up to date as of the heartbeat's arrival.
+ * Estimates the age of this node's data, for stale reads. Example: a heartbeat with commit index 7 arrived 50 ms ago.
+ * If this node has applied entry 7, its data is 50 ms old.
  *
- * The estimate can be too low by one election timeout plus the heartbeat's travel time, because a partitioned leader takes
- * an election timeout to notice the partition.
+ * The true age can be higher, by one election timeout plus the heartbeat's travel time. The reason: a leader that has
+ * lost its quorum still sends heartbeats for one election timeout.
  */
 export class Freshness {
   readonly #options: FreshnessOptions;
   /** The highest commit index that a leader has reported to this node. */
   #commit: Index = 0;
-  /** The last moment at which the state is known to have been up to date. */
+  /** The last time at which this node's data was known to be up to date, in monotonic ms. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The commit index and the arrival time of a heartbeat. Once this node has applied the log up to `commit`, the age of its
-   * data is counted from `atMs`. If the process was just suspended, `atMs` is the time of its last tick instead.
+   * The heartbeat that this follower is catching up with. Once the follower has applied the log up to `commit`, its data
+   * counts as up to date at the time `atMs`. That time is the heartbeat's arrival, as `workedAtMs` reports it.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -49,7 +52,7 @@ export class Freshness {
     return ageSince(this.#freshAtMs, nowMs);
   }
 
-  /** Called when this node has lost the leadership. Its state was up to date when it last had replies from a quorum. */
+  /** Called when this node stops leading. The age of its data then counts from the last time that a quorum replied. */
   lostLeadership(): void {
     this.#freshAtMs = Math.max(this.#freshAtMs, this.#ledAtMs);
     this.#next = undefined;
@@ -59,19 +62,20 @@ export class Freshness {
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
     // A new leader sends heartbeats with `commit` 0. Skip them: they do not show how far behind this node is.
-    // In other heartbeats, `commit` may be too low, because it never exceeds the index that this node has acknowledged. So
-    // also use `held`, the last committed index on the leader's disk.
+    // The leader caps a heartbeat's `commit` at the index that this node has acknowledged. So a lagging node could seem up
+    // to date. Therefore also use `held`, the last committed index on the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // This node may still be catching up with an earlier heartbeat (`#next`). Keep that target, because it is nearer.
+    // `#next` holds a commit index that this node must apply before its data counts as fresher. Do not overwrite it. If each
+    // heartbeat raised that index, a node that is always a little behind would never reach it.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * The last time at which a quorum confirmed this leader. After a pause of the process, old replies from the sockets look
-   * new. So right after a pause, the result is never later than the start of the pause.
+   * When a quorum last replied to this leader, in monotonic ms. While the process is suspended, replies wait in the sockets,
+   * and later look newer than they are. So right after a suspension, this time is at most that of the last tick before it.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -11,7 +11,10 @@ import { titleOf } from "./members/profile.ts";
 export interface ClusterLevelOptions {
   /** As the leader, this server does not raise the cluster's feature level above this setting. */
   readonly levelMax: number;
-  /** The feature level with which the cluster was formed. 1 on a server that joined later. */
+  /**
+   * The feature level decides which commands the log may contain. This is the level that the cluster had when it was
+   * created. On a server that joined later, it is always 1.
+   */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "level">;
@@ -41,8 +44,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The cluster's feature level. If this leader has proposed a higher level, returns that one, even before it is applied.
-   * Entries of earlier terms may raise the level, too. So the result is valid only after the leader has applied them all.
+   * The feature level that the cluster will have when this leader's whole log is applied. It includes a higher level that
+   * this leader has only proposed so far. The value is valid only after the leader has applied all entries of earlier terms.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -50,7 +53,10 @@ export class ClusterLevel {
     return term === raft.term ? Math.max(level, machine.level) : machine.level;
   }
 
-  /** Proposes the next feature level when possible, and logs each rise. Called several times a second. */
+  /**
+   * Called several times a second. Logs it if the cluster's feature level has risen. The leader also proposes the next
+   * level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
+   */
   check(): void {
     const { driver, raft, machine } = this.#options;
     this.#noticeRise();
@@ -60,8 +66,8 @@ export class ClusterLevel {
   }
 
   /**
-   * Returns the error for a request that needs a higher feature level than the cluster has. The status is ErrLevel if the
-   * operator must act first. Otherwise it is ErrBusy, and the client retries.
+   * Returns the error for a request that needs a higher feature level than the cluster has. The status is ErrLevel if an
+   * operator must upgrade a member or raise `levelMax`. Otherwise it is ErrBusy, and the client retries.
    */
   refusalOf(level: number): { status: Status; text: string } {
     const obstacle = this.#obstacleTo(level);
@@ -74,7 +80,7 @@ export class ClusterLevel {
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
-    // For a member that is not connected, fall back to the supported feature level recorded in the list of members.
+    // Find the members that do not support `level`. If one is not connected, use its level from the list of members.
     const old = list.filter((member) => (supportedBy(member.nodeId) ?? member.level ?? 1) < level);
     if (old.length > 0) return lasting(`upgrade the members that are too old: ${namesOf(old)}`);
     const away = list.filter(({ nodeId }) => supportedBy(nodeId) === undefined);
@@ -90,8 +96,8 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // Flush the store, so that an older kvraft release sees the new feature level and refuses to start on this folder.
-    // The cluster's initial level needs no flush, because the first log entries record it.
+    // An older kvraft release must refuse to start on this data folder. So flush the store, where that release will see the
+    // new feature level. `firstLevel` needs no flush: that release sees it in the first log entries.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

@@ -20,7 +20,7 @@ export interface LogCompactionOptions {
   readonly isShortOfSpace?: () => boolean;
 }
 
-/** The number of ticks between two checks for obsolete log files. If a check finds several, one file is deleted per tick. */
+/** The node looks for obsolete Raft log files once in this many ticks. It then deletes one per tick until none is left. */
 const lookEveryTicks = 20;
 
 /**

@@ -2,9 +2,10 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns the median of the voters' offsets. An offset says how far a voter's wall clock is ahead of the cluster's lease
- * clock. `presentMs` is the offset that the cluster uses now. An unknown offset counts as `presentMs`. If there are two
- * middle values, returns the one nearer to `presentMs`.
+ * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock, as the median over all voters.
+ *
+ * `presentMs` is the value that the cluster uses now. It is assumed for each voter whose clock is unknown.
+ * With an even number of voters, returns the middle value that is nearer to `presentMs`.
  */
 export function medianOffset(
   configuration: Configuration,

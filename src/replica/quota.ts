@@ -43,16 +43,16 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The oldest revision that the store kept when this class last scheduled a merge of all files. It schedules the next such
-   * merge only after the store has discarded more revisions.
+   * To free disk space, this class sometimes schedules a merge of all files of the store. This field holds the store's
+   * oldest revision at the last such time. Another merge is useful only after the store has discarded more revisions.
    */
   #mergedFloor = 0;
   /**
-   * A merge of all files is waiting until the store has flushed up to this log index. Undefined if no merge is waiting. The
-   * flush must come first: it saves `historyFloor`, which tells the merge which old revisions to drop.
+   * A compaction of the whole store is planned, and waits until the store has flushed up to this log index. Undefined if
+   * none is planned. The flush saves `historyFloor`, which tells the compaction which old revisions it may drop.
    */
   #mergeIndex: number | undefined;
-  /** The next merge of all files must not start before this time (monotonic ms). A longer merge causes a longer pause. */
+  /** The earliest time for the next full compaction (monotonic ms). Each compaction postpones it, to limit the disk load. */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
@@ -76,8 +76,8 @@ export class Quota {
     if (bytesMax === 0 && !this.isTight) return;
     const { clock, store, log, limits } = this.#options;
     const { usedBytes } = this;
-    // Count the memtables, too. The node must flush them before it can delete their log entries. So for a while their data
-    // is on disk twice.
+    // The memtables will soon need disk space too, so add their size. A flush writes them to table files first.
+    // Only then can the node delete the same data from the Raft log.
     const { memtableBytes, sealedBytes } = store.state;
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
@@ -104,8 +104,9 @@ export class Quota {
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // Discarded revisions use disk space until the store compacts its files. Automatic compaction only samples the keys, so
-    // it can miss a few large old values. So if more revisions were discarded, flush and then compact the whole store.
+    // Discarded revisions stay on disk until the store compacts its files. Automatic compaction looks only at a sample of
+    // the keys, so it can miss a few large old values. So if revisions were discarded since the last full compaction, run
+    // another one: flush now, and compact in a later call.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
@@ -118,8 +119,8 @@ export class Quota {
 }
 
 /**
- * Returns a margin in bytes. When disk usage is this close to the quota, the node compacts its log early to avoid refusing
- * writes. A larger margin would force more lagging followers to fetch a snapshot.
+ * Returns how many bytes of the disk quota the node tries to keep free, so that it need not refuse writes. If less is free,
+ * the node compacts its Raft log early. The reserve is small, because with a shorter log more followers need a snapshot.
  */
 function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
   return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));

@@ -2,15 +2,18 @@
 import { defaultLimits } from "../config/config.ts";
 import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
 
-/** The most bytes of unacknowledged entries in flight to one follower: enough to keep a fast network busy for a few ms. */
+/**
+ * The leader sends at most this many bytes of entries to a follower before it waits for an acknowledgement. That is enough
+ * to keep a fast network busy for a few ms.
+ */
 export const windowBytesMax = 4 * 1024 * 1024;
 /**
  * The largest command in bytes. The command must fit into a frame between peers, and its value must fit into a reply.
  */
 export const commandBytesMax = frameBodyBytesMax - 4096;
 /**
- * A client estimates the cluster's lease clock to choose its session's start time. The estimate may be at most this many ms
- * ahead. It can be ahead because the lease clock stops while there is no leader, but the client's clock keeps running.
+ * The leader refuses a new session whose start time is more than this many ms in the future. Some tolerance is needed,
+ * because the client only estimates the cluster's clock. That clock stops without a leader, but the client's does not.
  */
 export const bornAheadMsMax = 60_000;
 /**
@@ -25,6 +28,6 @@ export const snapshotPiecesAheadMax = 4;
 
 /** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  // A setting above the default means that the operator wants fewer flushes. Then even a small store uses the full size.
+  // Normally the memtable starts at 8 MiB. But an operator who has raised the setting wants fewer flushes, so use it.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

@@ -45,8 +45,8 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * When the Raft log has grown by this many times `memtableBytes`, the node flushes the memtable even if it is not full.
- * Commands that store nothing never fill the memtable. Without a flush, their entries would stay in the log for ever.
+ * Log entries can be deleted only after a memtable flush. But commands that store nothing never fill the memtable. So the
+ * node also flushes when the Raft log has grown by `unsealedMemtables * memtableBytes` since the last flush.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -57,16 +57,16 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. This node needs it
-   * when it does not know the peer's address:
+   * Sends a message over a connection that the peer has opened. Returns false if that is not possible.
+   * In two cases, this node must reach a peer whose address it does not know:
    *
    * - The peer is a leader that is not in this node's list of members yet.
-   * - The peer has moved. The cluster may need the peer's vote before it can commit the new address.
+   * - The peer has a new address. The cluster may need the peer's vote to commit that address.
    */
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
-  /** Returns the peer address (`host:port`) that a process announced when it dialled this node. */
+  /** Returns the `host:port` at which a peer accepts connections from members. It comes from the peer's handshake. */
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
@@ -78,7 +78,7 @@ export interface AcceptedConnections extends AcceptedPeers {
 export interface ReplicaServices {
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /** Called when the reads registered by `Driver.readIndex(context)` may be answered: their read index is applied. */
+  /** Called when `Driver.readIndex(context)` has finished: the read index is applied, so the reads may be answered. */
   readable(context: number): void;
   turnBegins(): void;
   /** The driver has finished its work in this turn of the event loop. Replies may be sent now. */
@@ -146,9 +146,9 @@ export class Replica {
     const { env, config, identity, folder } = options;
     this.#options = options;
     this.identity = identity;
-    // Open the store before the log, because opening the log writes to disk:
-    // - The store's own lock keeps other processes out, even if somebody has deleted the data folder's lock file.
-    // - Opening the store deletes leftover files, which makes room for the log on a full disk.
+    // Opening the log writes to disk. So open the store first, for two reasons:
+    // - The store takes its own lock. No other process can then write here, even if the folder's lock file was deleted.
+    // - The store deletes its leftover files. On a full disk, that makes room for the log.
     this.store = LevelDB.open(env, folder.storeFolder, {
       ...stateRetention,
       createIfMissing: true,
@@ -214,7 +214,7 @@ export class Replica {
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
-  /** Returns the peer address (`host:port`) that a node's current process announced when it dialled this node. */
+  /** A peer that dials this node sends its own `host:port` in the handshake. Returns it for the current process of `id`. */
   readonly announcedAddress = (id: NodeId) =>
     this.#options.accepted.addressOf(id, this.boots.admittedBoot(id) ?? "");
 
@@ -242,7 +242,7 @@ export class Replica {
     if (problem !== undefined) return problem;
     this.time.heard(message);
     this.history.heard(message);
-    // Update the staleness estimate for stale reads, but only from messages of the current leader.
+    // `freshness` estimates how far out of date this node's data is. Only the current leader's messages can show that.
     if (message.term === this.raft.term && message.from === this.raft.leader) this.freshness.heard(message);
     return undefined;
   }
@@ -377,7 +377,8 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // The message may have to wait for a disk write. Then `#sendLater` sends it afterwards, so report it as sent.
+        // A granted vote or an acknowledgement must wait until this node has saved the peer's term to disk. `#sendLater`
+        // sends the message after that, so report it as sent.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
@@ -417,7 +418,7 @@ export class Replica {
     return false;
   }
 
-  /** Sends a message that `maySend` has delayed. If its term has ended meanwhile, the receiver ignores the message. */
+  /** Sends a Raft message that had to wait for a disk write. Its term may be over by now; then the receiver ignores it. */
   readonly #sendLater = (message: Message): void => {
     this.#send(message);
     this.peers.flush();

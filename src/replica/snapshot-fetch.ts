@@ -32,8 +32,8 @@ export interface SnapshotFetchOptions {
     timeoutMs: number,
   ) => Promise<CallResult>;
   /**
-   * If the sender of a snapshot has not answered for this many milliseconds, this node may fetch from a new leader
-   * instead.
+   * A new leader may offer a snapshot while this node still fetches one from the old leader. This node switches only if the
+   * old leader has not answered for at least this many ms.
    */
   readonly silentMs: number;
   readonly log: (line: string) => void;
@@ -41,7 +41,7 @@ export interface SnapshotFetchOptions {
   readonly level: number;
   /** Called when the offered snapshot needs a higher feature level than this build supports. */
   readonly tooOld: (error: KvraftError) => void;
-  /** Called when the store holds the new state durably. */
+  /** Called when the fetched snapshot has replaced the store's data, and is durable. */
   readonly installed: () => void;
 }
 
@@ -56,8 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * If a snapshot's sender goes silent, this node may switch to a new leader. First it waits at least `slowPieces` times as
- * long as the sender's slowest answer took. This minimum does not apply if the last request to the sender has failed.
+ * A new leader may offer a snapshot while this node still downloads one from another node. That node may be dead, or only
+ * slow. So the download is not aborted until a request has waited this many times as long as the slowest one so far.
+ * If the last request has failed, this rule does not apply.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -107,7 +108,7 @@ export class SnapshotFetch {
       if (why === undefined) this.#failed = { from: "", count: 0, untilMs: 0 };
       else if (!transfer.isStopped) this.#noteFailure(from, why);
     } catch (error) {
-      // A KvraftError comes from the store, which has already reported it. So it is only logged here.
+      // A KvraftError means that the store has failed. The store reports its own failures, so a log line is enough here.
       if (!(error instanceof KvraftError)) throw error;
       this.#options.log(`Could not fetch the state: ${error.message}`);
     } finally {
@@ -139,17 +140,17 @@ class Transfer {
   #wake: () => void = () => {};
   #isInstalled = false;
   /**
-   * When the pending request was first sent (monotonic clock, in ms); retries do not reset it. Undefined if none is
-   * pending.
+   * When this node began to wait for the sender's next reply, in monotonic ms. A retry does not change this time. Undefined
+   * while this node waits for no reply.
    */
   #askedAtMs: number | undefined;
-  /** The slowest response time of the snapshot's sender so far, in ms. */
+  /** The longest time that this node has waited for one reply from the snapshot's sender, in ms. */
   #slowestMs = 0;
-  /** Resolves the pending request with `result`, without waiting for its reply. */
+  /** Stops the wait for a reply from the snapshot's sender. The waiting request gets `result` instead. */
   #giveUp: (result: CallResult) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
-  /** Whether `replaceBy` has aborted this transfer, so that a new leader can send the snapshot instead. */
+  /** True if this transfer was aborted because its sender stopped answering, and a new leader offered a snapshot. */
   #isReplaced = false;
   #refusal: KvraftError | undefined;
 
@@ -166,14 +167,15 @@ class Transfer {
   }
 
   /**
-   * Called when the node `from` offers a snapshot. If this transfer comes from a different node, and that node has stopped
-   * answering, aborts the transfer. The next offer can then start a new one.
+   * Called when the node `from` offers a snapshot while this node is already fetching one. If the current sender is another
+   * node and has stopped answering, aborts the fetch. The next offer can then start a new fetch.
    */
   replaceBy(from: NodeId): void {
     const { clock, silentMs } = this.#options;
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
-    // Wait longer for a sender that has been slow before, but only if it answered the last request.
+    // The current sender may only be slow, so wait several times as long as its slowest answer took.
+    // If the last request to it has failed (`#isGone`), allow no extra time.
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;
@@ -249,8 +251,8 @@ class Transfer {
   }
 
   /**
-   * Requests one piece of the snapshot, with retries. Gives up after `snapshotIdleMsMax`, because the sender has closed the
-   * snapshot by then. Resolves with the piece, or with an error text.
+   * Requests one piece of the snapshot. Resolves with the piece, or with an error text. If no reply arrives, retries for up
+   * to `snapshotIdleMsMax`. Later retries are useless: the sender closes a snapshot that nobody has read for that long.
    */
   async #piece(token: number, number: number): Promise<SnapshotPiece | string> {
     const { clock } = this.#options;

@@ -46,7 +46,7 @@ export interface LinkOwner {
    * must be empty unless `ByteLink.mayReadOn` has returned false.
    */
   read(bytes: Bytes): Bytes;
-  /** Bytes of memory that the owner holds for a message that has not arrived completely. */
+  /** A message may arrive in several parts. This is the memory, in bytes, that holds the incomplete message. */
   readonly heldBytes: number;
   /**
    * Called when the output backlog has drained, so that the owner may produce replies again. See `ByteLink.isBacklogged`.
@@ -65,9 +65,10 @@ export interface LinkOwner {
 
 export interface LinkOptions {
   /**
-   * Which side opened the connection:
-   * - `accepted` (incoming): a full output buffer drops the connection. After the peer's EOF, replies are still sent.
-   * - `dialled` (outgoing): a full output buffer makes `begin` return undefined. The peer's EOF closes the connection.
+   * - `accepted`: the peer opened the connection. If the output buffer is full, the link drops the connection. After the
+   *   peer's EOF, the link still sends its replies.
+   * - `dialled`: this side opened the connection. If the output buffer is full, `begin` returns undefined. After the peer's
+   *   EOF, the link closes.
    */
   readonly side: "accepted" | "dialled";
   readonly outputBytesMax?: number;
@@ -114,8 +115,8 @@ export class ByteLink implements SocketHandler {
   /** New messages are appended here. */
   #output = new ByteWriter(initialBytes);
   /**
-   * The buffer that is being written to the socket. When it is fully written, it is swapped with `#output`, so nothing is
-   * copied.
+   * There are two output buffers. This one goes to the socket, while `#output` collects new messages.
+   * When this one is fully sent, the two swap roles. This avoids copying.
    */
   #sending = new ByteWriter(initialBytes);
   /** How many bytes of `#sending` have been written to the socket. */
@@ -131,14 +132,14 @@ export class ByteLink implements SocketHandler {
   #requestBytes = 0;
   /** The memory budget that this connection shares with others. Undefined until `countIn` is called. */
   #held: HeldBytes | undefined = undefined;
-  /** Bytes of memory that this connection has last reported to `#held`. */
+  /** The value of `heldBytes` at the last report to the shared memory budget. The next report passes only the change. */
   #countedBytes = 0;
 
   /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
-  /** The part of an input chunk that the owner has not processed yet. It already counted against the limit in `#turns`. */
+  /** If the owner stops in the middle of a received chunk, the rest waits here. `#turns` has already counted these bytes. */
   #rest: Bytes = emptyBytes;
-  /** Received chunks that have not been passed to the owner yet. They follow `#rest`. */
+  /** Received chunks that wait to be processed. A partly processed chunk (`#rest`) is finished before these. */
   #unread: Bytes[] = [];
   #unreadBytes = 0;
   /** Whether this connection waits in the queue of `#turns`, to read more input in a later turn of the event loop. */
@@ -216,13 +217,13 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * Completes the message started by `begin`; the next `flush` sends it. Set `isAnswer` for a reply, to decrement
-   * `openRequests`.
+   * Completes the message that `begin` started. The next `flush` sends it. Pass true for `isAnswer` if the message answers a
+   * request. The count of unanswered requests (`openRequests`) then falls by 1.
    */
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Normally `flush` reports this connection's memory use. On a blocked socket `flush` does nothing, so report it here.
+    // `flush` normally updates the total memory use of all connections. It skips a full socket, so update the total here.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -276,7 +277,7 @@ export class ByteLink implements SocketHandler {
     return this.#openRequests;
   }
 
-  /** Call for each request that was read. It stays in `openRequests` until its reply is completed with `end(true)`. */
+  /** Call this for each received request. The request counts as unanswered until `end(true)` finishes its reply. */
   requestArrived(): void {
     this.#openRequests++;
   }
@@ -301,7 +302,10 @@ export class ByteLink implements SocketHandler {
     );
   }
 
-  /** Applies limits that connections share: `held` limits their memory, and `turns` their input per event loop turn. */
+  /**
+   * Makes this connection share two limits with other connections. `held` limits their total memory. `turns` limits how much
+   * input they process in one turn of the event loop.
+   */
   countIn(held: HeldBytes, turns?: ReadTurns): void {
     this.#held = held;
     this.#turns = turns;
@@ -322,7 +326,7 @@ export class ByteLink implements SocketHandler {
     return hasHeard;
   }
 
-  /** Call when a reply arrives, which proves that the connection works in both directions. `takeHeard` reports this. */
+  /** Call when a reply arrives. Records that the connection works in both directions: the next `takeHeard` returns true. */
   heard(): void {
     this.#hasHeard = true;
   }
@@ -330,15 +334,15 @@ export class ByteLink implements SocketHandler {
   // ---- Reading input, with backpressure ----
 
   /**
-   * Whether the owner may process more input in this turn of the event loop. `LinkOwner.read` should call this every few
-   * messages, and return its unprocessed bytes as soon as the result is false.
+   * Whether this connection may process more input in this turn of the event loop. The parser (`LinkOwner.read`) should ask
+   * every few messages. If the result is false, the parser should stop and return the remaining bytes.
    */
   mayReadOn(): boolean {
     const turns = this.#turns;
     return turns === undefined || (!this.#isOccupied && !turns.hasWaiting && turns.hasTimeLeft());
   }
 
-  /** Whether received input waits to be processed, either in a later event loop turn or after earlier requests finish. */
+  /** Whether the link has postponed reading its input, either to let other work run or because of backpressure. */
   get isInputWaiting(): boolean {
     return this.#isQueued || this.#isHeldBack;
   }
@@ -351,7 +355,7 @@ export class ByteLink implements SocketHandler {
     return this.#turns!.mustWait(this);
   }
 
-  /** The socket calls this with received bytes. Passes them to the owner, or buffers them if reading is postponed. */
+  /** The socket calls this with received bytes. Processes them now, or queues them if this connection has to wait. */
   data(bytes: Bytes): void {
     if (this.traffic !== undefined) this.traffic.receivedBytes += bytes.length;
     if (this.#options.side === "accepted") this.#hasHeard = true;
@@ -366,7 +370,7 @@ export class ByteLink implements SocketHandler {
     this.#wait();
   }
 
-  /** Reads the input that had to wait. `ReadTurns` calls this in a later turn of the event loop. */
+  /** Input is buffered while the event loop or this connection is too busy. `ReadTurns` calls this later to process it. */
   readMore(): void {
     this.#isQueued = false;
     if (this.#rest.length > 0 && this.isOpen) this.#read(this.#rest);
@@ -377,7 +381,8 @@ export class ByteLink implements SocketHandler {
       this.#read(bytes);
     }
     if (this.#state === "gone" || this.isInputWaiting) return;
-    // Resume even while closing: closing a socket with unread input causes a TCP reset, which loses queued output.
+    // Read from the socket again, even if the connection is closing. If a socket closes with unread input, TCP resets
+    // the connection, and the output that is still queued is lost.
     if (this.#isPaused) this.#socket.resume?.();
     this.#isPaused = false;
     if (this.#isPeerEnded) this.ended();
@@ -406,8 +411,8 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // Apply backpressure only while the connection is open. A closing connection sends no more replies, so the backpressure
-    // might never end.
+    // With too many unanswered requests or unsent replies, reading waits until replies go out. A closing connection must
+    // not wait: it makes no more replies, so it might wait forever.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
@@ -431,14 +436,12 @@ export class ByteLink implements SocketHandler {
     this.#state = "closing";
     this.#closing = closing;
     this.#watchProgress();
-    // Resume reading and discard the input: if it stayed in the socket, closing would cause a TCP reset.
+    // Read and discard the remaining input. Closing with unread input causes a TCP reset, which can lose our last output.
     this.#continueReading();
     this.flush();
   }
 
-  /**
-   * Drops the connection and its queued output at once. The owner's `closed` is called in a later turn of the event loop.
-   */
+  /** Closes the connection at once, and discards unsent output. Calls `LinkOwner.closed` in a later event loop turn. */
   terminate(closing: Closing): void {
     if (this.#state === "gone") return;
     this.#release();
@@ -461,8 +464,8 @@ export class ByteLink implements SocketHandler {
   }
 
   /**
-   * The socket calls this at the end of the input (EOF). An outgoing connection closes at once. An incoming one first
-   * waits up to `halfOpenMs` for its open requests to be answered.
+   * The socket calls this when the peer has finished sending (EOF). If this side dialled, the connection closes at once.
+   * Otherwise the peer may still expect replies, so this side gets up to `halfOpenMs` to answer the open requests.
    */
   ended(): void {
     this.#isPeerEnded = true;

@@ -8,6 +8,9 @@ export interface CallGate {
    * `release` from inside this method.
    */
   holds(call: PendingCall): boolean;
-  /** Called with each reply. Return true to discard the reply and resend the request. The call keeps its deadline. */
+  /**
+   * Called with each reply. Return true to discard the reply and resend the request, for example after the login has
+   * expired. Resending does not extend the call's deadline.
+   */
   repeats(call: PendingCall, reply: Bytes): boolean;
 }

@@ -106,7 +106,7 @@ export class ClientEnd {
   #backOffMs = backOffMinMs;
   #connectedAt = 0;
   #servers = "";
-  /** When `servers` arrived, in monotonic ms. */
+  /** When the server last sent the addresses of the cluster's members (`servers`), in ms on the monotonic clock. */
   serversAtMs = 0;
   #clusterId = noId;
   #redialledAtOnceAt = Number.NEGATIVE_INFINITY;
@@ -153,8 +153,8 @@ export class ClientEnd {
   }
 
   /**
-   * True if this `ClientEnd` has never connected, and its last attempt failed for one of these reasons: a closed port, the
-   * TLS check, or the cluster key check.
+   * True if this `ClientEnd` has never connected, and its last attempt found the port closed. A failed check of TLS or of
+   * the cluster key also counts as a closed port.
    */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
@@ -205,8 +205,8 @@ export class ClientEnd {
   }
 
   /**
-   * Estimates the time on the clock that the cluster uses to expire leases, in ms. Takes the time from the handshake, and
-   * adds the time that has passed since then. Returns 0 without a connection, or if the server sent no time.
+   * Estimates the cluster's clock, by which leases expire, in ms. The server sent the clock's value in the handshake, and
+   * this getter adds the time since then. Returns 0 if there is no connection, or if the server sent no value.
    */
   get serverTimeMs(): number {
     if (this.#connection === undefined || this.#reply === undefined || this.#reply.timeMs === 0) return 0;
@@ -307,9 +307,7 @@ export class ClientEnd {
     this.#connection.end();
   }
 
-  /**
-   * Writes the queued one-way messages to the socket. Requests are flushed automatically, once per turn of the event loop.
-   */
+  /** Sends the queued output now. Call this after writing messages that get no reply. Requests are sent automatically. */
   flush(): void {
     this.#connection?.flush();
   }
@@ -361,8 +359,8 @@ export class ClientEnd {
     const { connection, reply } = outcome;
     const cluster = this.#cluster;
     if (cluster === undefined || cluster.admits(reply.clusterId)) return this.#connected(connection, reply);
-    // While this dial was running, the client has learned which cluster it must use. This server belongs to a different
-    // cluster.
+    // The server belongs to the wrong cluster. The handshake did not detect this, because the client learned the id of its
+    // cluster only after this dial had begun.
     const text = foreignText(this.#name, reply.clusterId, cluster);
     connection.owner = retired;
     connection.terminate({ cause: "closed", text });
@@ -386,20 +384,20 @@ export class ClientEnd {
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
     this.#isPortClosed = outcome.kind === "no-listener" || outcome.kind === "credentials";
-    // An old, unresponsive connection may still be open. If this dial found the port closed or was refused by the server,
-    // the old connection will never recover, so drop it.
+    // This dial may have tried to replace a connection that is open but does not answer. If the port is now closed, or the
+    // server refused the dial, that old connection will never recover. So drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);
     for (const call of this.#calls.takeWhere(false))
       call.resolve(failure(outcome.reason, false, outcome.text));
     this.#options.onDialFailed?.(outcome);
     const tookMs = this.#env.clock.monotonicMs() - this.#dialledAtMs;
-    // A dial that timed out has already waited longer than any backoff. Retry soon: the network may recover at any
-    // moment.
+    // If the dial got no answer for `backOffMaxMs` or longer, that wait has already served as a backoff.
+    // So use the shortest backoff for the next dial: the network may recover at any moment.
     if (outcome.kind === "silence" && tookMs >= backOffMaxMs) this.#backOffMs = backOffMinMs;
     this.#dialLater();
   }
 
-  /** Drops the old, unresponsive connection, if there is one, and fails the calls that were sent on it. */
+  /** Closes the current connection, if there is one. The calls that wait for a reply on it fail. */
   #retire(why: string): void {
     const old = this.#connection;
     if (old === undefined) return;
@@ -501,7 +499,7 @@ export class ClientEnd {
     else this.#dialAtOnce(now);
   }
 
-  /** Reconnects without backoff, to find out quickly whether the peer's process has exited or only the connection broke. */
+  /** Dials again at once after a lost connection. If the peer's port is now closed, its process has probably exited. */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;
     this.#redialledAtOnceAt = now;
@@ -511,7 +509,7 @@ export class ClientEnd {
   #dialLater(): void {
     if (this.#closed !== undefined || this.#attempt !== undefined) return;
     const chance = this.#options.keepConnected?.chance;
-    // No `chance` means that `keepConnected` is off. Then redial only if calls wait on a connection that does not respond.
+    // If the option `keepConnected` is off, redial only when calls are waiting on a connection that has gone silent.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
     const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;
     this.#backOffMs = Math.min(this.#backOffMs * 2, backOffMaxMs);

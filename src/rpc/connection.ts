@@ -57,7 +57,7 @@ export class Connection<Context = unknown> implements LinkOwner {
 
   /** An optional histogram in which the connection records the round-trip times of its pings. */
   roundTrips: Histogram | undefined = undefined;
-  /** The number and send time of the oldest unanswered ping. Tracked only if `roundTrips` is set. */
+  /** The oldest unanswered ping, kept to measure its round-trip time. Set only if the histogram `roundTrips` exists. */
   #timedPing: { readonly number: number; readonly atMs: number } | undefined = undefined;
   readonly #clock: Clock;
   readonly #parser = new FrameParser(helloBytesMax);
@@ -68,7 +68,10 @@ export class Connection<Context = unknown> implements LinkOwner {
   #isReply = false;
   /** How many frames have arrived. */
   #frameCount = 0;
-  /** How much input had arrived at the previous `checkProgress`: complete frames, and bytes of the unfinished frame. */
+  /**
+   * `checkProgress` compares these counts from its last call with the current ones, to detect a peer that sends too slowly.
+   * `frames` counts the complete frames. `bytes` counts the received bytes of the incomplete frame.
+   */
   #checked = { bytes: 0, frames: 0 };
 
   #isSilent = false;
@@ -106,14 +109,14 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Whether at least `backlogBytesMax` bytes of output remain queued even after a flush. If so, the owner should produce
-   * no more replies until its `hasRoomAgain` is called.
+   * Returns true if the peer reads too slowly: even after a flush, at least `backlogBytesMax` bytes wait to be sent.
+   * The caller should then produce no replies until the connection calls `ConnectionOwner.hasRoomAgain`.
    */
   isBacklogged(): boolean {
     return this.link.isBacklogged();
   }
 
-  /** Charges `bytes` of memory, used by a pending request, to this connection. Pass a negative number to release them. */
+  /** Adds the `bytes` of a pending request to this connection's memory use. Pass a negative number to subtract them. */
   hold(bytes: number): void {
     this.link.hold(bytes);
   }
@@ -170,7 +173,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** Sends the queued output and closes the connection gracefully. See `ByteLink.close`. */
   close(text: string, cause: "closed" | "refused" = "closed"): void {
     if (!this.isOpen) return;
-    // Say goodbye to the server first. Without that frame, it would keep the connection open to answer pending requests.
+    // A server keeps a half-closed connection open until it has answered all requests. The `goodbye` frame tells the server
+    // that nobody will read those answers.
     if (this.link.side === "dialled" && this.#isEstablished) this.#append(frameKind.goodbye, 0);
     this.link.close({ cause, text });
   }
@@ -206,9 +210,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Sends a ping, except in these cases:
+   * Sends a ping to learn whether the peer is alive. Sends none in two cases:
    * - The peer has half-closed the connection, so it cannot answer.
-   * - The socket's send buffer is full. When the peer reads from the socket, that already proves that it is alive.
+   * - The socket's send buffer is full. No ping is needed then: if the buffer drains, the peer is alive.
    */
   ping(): void {
     if (!this.#isEstablished || this.link.isPeerEnded) return;
@@ -232,8 +236,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, it cannot send pings. These
-   * extra pongs tell the peer that this side is alive.
+   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, its pings cannot pass that
+   * frame. Without extra pongs, the peer might hear nothing and conclude that this side is dead.
    */
   #isPongDue(arrivingBytes: number): boolean {
     if (!this.#isEstablished || arrivingBytes < unaskedPongBytesMin) return false;
@@ -301,8 +305,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Handles the complete frames received so far, stopping early if `mayReadOn` returns false. Returns false if handling a
-   * frame closed the connection.
+   * Handles the complete frames received so far. Stops early if the connection has to wait, for example to let others read.
+   * Returns false if handling a frame has closed the connection.
    */
   #readFrames(): boolean {
     let untilCheck = framesPerCheck;
@@ -343,8 +347,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   drained(): void {
-    // While the send buffer was full, this side could not ping. A peer that is marked as silent keeps that mark until it
-    // answers a ping. So ping it now.
+    // A peer that seems unresponsive (`#isSilent`) must answer a ping to count as alive again. No ping could be sent while
+    // the send buffer was full. The buffer has room now, so send one.
     if (this.#isSilent) this.ping();
   }
 
@@ -361,5 +365,5 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** After this many frames, the connection checks whether it may read more in this turn of the event loop. */
+/** Each event loop turn has a time limit for reading input. A connection checks it once per this many frames. */
 const framesPerCheck = 16;

@@ -77,8 +77,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #isDone = false;
   #helloBytes = emptyBytes;
   /**
-   * The messages with which both sides prove that they know the cluster key (key-proof.ts). Undefined until the server's
-   * challenge arrives. `proof` is the server's HMAC, which arrives later.
+   * In the handshake, both sides prove that they know the cluster key (key-proof.ts). This field holds the messages that
+   * they sign. It is undefined until the server's challenge arrives. The server's signature (`proof`) is added later.
    */
   #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 

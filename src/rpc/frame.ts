@@ -42,8 +42,8 @@ export const frameKind = {
 export type FrameKind = (typeof frameKind)[keyof typeof frameKind];
 
 /**
- * A received frame. The parser reuses this object for the next frame. A view of the body stays valid, but keeps the whole
- * network chunk in memory. To store bytes for long, copy them with `copyBytes`.
+ * A received frame. The parser overwrites this object with the next frame, but the bytes from `body()` stay valid. They
+ * point into the receive buffer, and keep all of it in memory. To keep them for long, copy them with `copyBytes`.
  */
 export class Frame {
   kind: FrameKind = frameKind.message;
@@ -59,7 +59,7 @@ export class Frame {
     return this.source.subarray(this.offset, this.limit);
   }
 
-  /** Returns a reader for the body. The connection catches its DecodeErrors and closes (see ConnectionOwner.frame). */
+  /** Returns a reader for the body. A frame handler need not catch DecodeError: the connection catches it and closes. */
   reader(): ByteReader {
     return new ByteReader(this.source, this.offset, this.limit);
   }
@@ -204,7 +204,7 @@ export class FrameParser {
     this.#partialLength = available;
   }
 
-  /** Copies bytes from the chunk into the buffer, until the buffer has `total` bytes or the chunk is empty. */
+  /** Appends received bytes to the incomplete frame in `#partial`, until it has `total` bytes or the input runs out. */
   #collect(total: number): void {
     const count = Math.min(total - this.#partialLength, this.#chunk.length - this.#offset);
     const wanted = this.#partialLength + count;
@@ -260,8 +260,8 @@ const noBytes: Bytes = new Uint8Array(0);
 const growth = 4;
 
 /**
- * Returns the buffer size for a frame of `total` bytes when `arrived` bytes are here. The buffer grows by a factor of 4 and
- * ends at exactly `total`. So growing copies at most a third of the frame (1/4 + 1/16 + ...).
+ * Returns the buffer size for a frame of `total` bytes, of which `arrived` bytes have been received. The possible sizes are
+ * `total`, `total / 4`, `total / 16`, and so on. So all moves to a larger buffer together copy at most a third of the frame.
  */
 function capacityFor(arrived: number, total: number): number {
   let capacity = total;

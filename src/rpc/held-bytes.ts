@@ -22,7 +22,10 @@ export class HeldBytes {
   /** Bytes that were freed since the last call of `collect`. */
   #freedBytes = 0;
 
-  /** `collect` runs the garbage collector. It is called after much memory was freed. */
+  /**
+   * Each time the connections have released `freedBytesMax` bytes of large buffers, this class calls `collect`. That
+   * callback should run the garbage collector, which really frees the memory.
+   */
   constructor(name: string, bytesMax: number, collect: () => void = () => {}) {
     this.#name = name;
     this.#collect = collect;
@@ -37,7 +40,7 @@ export class HeldBytes {
     this.#holders.add(holder);
   }
 
-  /** Stops tracking a connection. Before this call, the connection must subtract all its bytes by calling `changed`. */
+  /** Stops tracking a connection. This does not subtract its bytes from the total: call `changed(-bytes)` first. */
   delete(holder: Holder): void {
     this.#holders.delete(holder);
   }
@@ -73,5 +76,8 @@ export class HeldBytes {
   }
 }
 
-/** If a connection frees fewer bytes than this at once, they do not count towards the next garbage collection. */
+/**
+ * A garbage collection is scheduled when connections have freed enough memory. Only amounts of at least this many bytes
+ * count towards that total.
+ */
 const countedBytesMin = 4096;

@@ -94,18 +94,21 @@ export interface Hello {
    * parse it before use.
    */
   readonly clientAddress?: string;
-  /** The highest feature level that the sender supports. Absent for a server of level 1, or a client of level 1 or 2. */
+  /**
+   * The highest feature level that the sender supports. Old builds do not send this field: servers that support only level
+   * 1, and clients that support at most level 2.
+   */
   readonly level?: number;
   /**
-   * Identifies this start of the sender's process, with the term and the last log index that it found on disk. Undefined for
-   * clients, and before the cluster is formed.
+   * Says which start of the sender's process this is, and which term and last log index the process found on disk. The
+   * receiver uses this to detect an outdated data folder. Undefined for clients, and before the cluster is formed.
    */
   readonly start?: ProcessStart;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
-   * The `host:port` that the sender dialled; sent only with `nonce`. The receiver checks that this is its own address, so
-   * that an attacker at another address cannot relay the handshake to it.
+   * The `host:port` that the sender dialled. Present only together with `nonce`. If the sender has dialled an attacker, the
+   * attacker could relay the handshake to a real server. So a server checks that `to` is its own address.
    */
   readonly to?: string;
 }
@@ -167,7 +170,10 @@ export interface HelloReply {
    * each address.
    */
   readonly servers: string;
-  /** The server's boot id, and its term and last log index at startup. Undefined before the cluster is formed. */
+  /**
+   * Identifies this run of the server's process, and has the term and last log index that it found on disk at startup.
+   * Undefined before the cluster is formed.
+   */
   readonly start?: ProcessStart;
 }
 
@@ -370,8 +376,8 @@ function readFields(input: ByteReader): Fields {
 }
 
 /**
- * Truncates a field of the handshake to its maximum length. A list of servers loses only whole addresses, because a
- * truncated address would be wrong.
+ * Shortens a handshake field that is too long. A list of servers is cut at a space, so that it never ends with half an
+ * address.
  */
 function cut(tag: number, bytes: Bytes): Bytes {
   if (tag !== serversTag) return bytes.subarray(0, helloTextBytesMax);

@@ -26,7 +26,7 @@ export interface ClusterKey {
 }
 
 export interface ClusterKeys {
-  /** The configured cluster keys, at least one. Outgoing connections use the first; incoming ones may use any. */
+  /** The cluster's shared secrets, at least one. This node dials with the first key, and accepts any of them from peers. */
   readonly all: readonly ClusterKey[];
   /** Returns `nonceBytes` bytes that nobody can predict. */
   newNonce(): Bytes;
@@ -34,7 +34,7 @@ export interface ClusterKeys {
 
 export const nonceBytes = 16;
 
-/** The encoded hello and the server's challenge. Both sides sign these bytes to prove that they know the cluster key. */
+/** The first two messages of a handshake, as bytes. Each side signs them to prove that it knows the cluster key. */
 export interface Exchange {
   readonly hello: Bytes;
   readonly challenge: Bytes;

@@ -40,8 +40,8 @@ import {
 export type Greeting = {
   readonly refusal?: { readonly code: RefusalCode; readonly text: string };
   /**
-   * Whether the connecting side gave a member's node id. If so, its connection counts towards the memory limit for members;
-   * if not, towards the limit for clients.
+   * True if the node id in the handshake belongs to a cluster member. The connections of members share one memory limit. All
+   * other connections share the memory limit for clients.
    */
   readonly isMember?: boolean;
 } & Omit<HelloReply, "code" | "text" | "version" | Optional> &
@@ -54,8 +54,8 @@ const nouns: Readonly<Record<HelloRole, string>> = { peer: "members of the clust
 /** The callbacks of a `Listener`. `frame` and `closed` are called only for connections that `greet` has accepted. */
 export interface ListenerOwner<Context> extends ConnectionOwner<Context> {
   /**
-   * Answers a hello (the first message on a connection) whose version and role are valid. May set `connection.context`,
-   * and must not send anything yet.
+   * Returns the answer to a hello, the first message on a connection. The listener has already checked its version and role.
+   * This method may set `connection.context`, but must not send anything itself.
    */
   greet(hello: Hello, connection: Connection<Context>): Greeting;
   /** Logs that a connection was refused, or was closed for invalid input or for exceeding a limit. */
@@ -87,8 +87,8 @@ export interface ListenerOptions {
   /** Limits how much input from clients is processed per turn of the event loop. Default: no limit. */
   readonly clientTurn?: ReadTurnOptions;
   /**
-   * Limits how much input from peers is processed per turn of the event loop. Peers need a limit, too, because any process
-   * can claim to be one.
+   * Limits how much input the listener reads from peers in one turn of the event loop. Without it, a client could avoid its
+   * own limit by claiming to be a peer.
    */
   readonly peerTurn?: ReadTurnOptions;
   /** The maximum number of bytes of memory for all clients together. */
@@ -128,12 +128,14 @@ export class Listener<Context = unknown> {
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
   #sweep: Timer | undefined;
-  /** The number of garbage collections still to run. Several are scheduled after connections have freed much memory. */
+  /**
+   * After connections have freed much memory, the listener runs the garbage collector a few times. This many runs are left.
+   */
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
-   * The connection limits that were reached and already logged. A limit is removed from this set, and so can be logged
-   * again, when the number of connections falls below half the limit.
+   * When a connection limit is reached, the listener logs this once and adds the limit to this set. When the number of
+   * connections falls below half the limit, the listener removes the limit from the set.
    */
   readonly #loggedLimits = new Set<"all" | "clients">();
   readonly #lines: RateLimitedLog;
@@ -292,8 +294,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * A joining server has asked where this node listens for peers. Sends that address in the reply's `leader` field, and
-   * closes the connection. An empty address means "use this port".
+   * A node may have separate ports for clients and peers, so a joining server asks for the peer address. This method sends
+   * that address in the reply's `leader` field, and closes the connection. An empty address means "use this port".
    */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;
@@ -323,10 +325,10 @@ export class Listener<Context = unknown> {
     this.#connections.get(connection)?.cancel();
     this.#answer(connection, greeting, 0);
     const line = `Refused the connection from ${connection.remote}: ${text}`;
-    // Avoid flooding the log: "too many clients" is logged once per overload, and other refusals are rate-limited by
-    // reason.
+    // Many refusals could flood the log. So log "too many clients" only once per overload. For other refusals, `#lines`
+    // limits how often the same reason appears.
     if (code === "busy" && connection.hello?.role === "client") this.#logLimit("clients", line);
-    // The code "state" means "not ready". That is normal while a cluster forms, so only the refused member logs it.
+    // The refusal "state" means that this server is not ready. That is normal while a cluster forms, so do not log it here.
     else if (code !== "state") this.#lines.tell(line, text);
     connection.close(text, "refused");
   }

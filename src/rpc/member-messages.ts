@@ -55,7 +55,7 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 /** Identifies a member in a membership change. */
 export interface NamedMember {
   readonly nodeId: string;
-  /** The member's expected address (`host:port`). If it is empty, the leader does not check the address. */
+  /** A safety check: the leader refuses the request if the member has another `host:port`. Pass "" to skip the check. */
   readonly address: string;
 }
 

@@ -59,8 +59,8 @@ export interface PendingCall {
    */
   deadlineAt: number;
   /**
-   * The byte offset of the request in its connection's outgoing stream, used to tell whether it was sent. -1 while it
-   * waits for a connection.
+   * The byte position at which the request begins in the connection's output. If the socket has not taken that byte yet, the
+   * request was certainly not sent. -1 while the request waits for a connection.
    */
   offset: number;
   /** Set by the caller to cancel a request that still waits for a connection. Has no effect once the request is sent. */
@@ -132,8 +132,8 @@ export class PendingCalls {
   }
 
   /**
-   * Times out the overdue calls, and sets the timer for the next deadline. Sometimes no call is overdue, because a reply
-   * does not cancel the timer.
+   * Fails the calls whose deadline has passed, and sets the timer for the next deadline. A reply does not cancel the timer,
+   * so this method may find no call to fail.
    */
   #expire(): void {
     this.#timer = undefined;

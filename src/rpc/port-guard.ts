@@ -15,8 +15,9 @@ export interface PortSecurity {
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
-   * This server's `host:port` for peers. A peer that uses a cluster key must have connected to exactly this address.
-   * Otherwise an attacker at another address could forward the peer's handshake to this server.
+   * This server's `host:port` for peers. A peer with a cluster key says in its handshake which address it has dialled. The
+   * two must be equal. Otherwise an attacker whom the peer has dialled could relay the handshake here, and pose as that
+   * peer.
    */
   readonly address?: string;
 }
@@ -40,8 +41,8 @@ export class PortGuard<Context> {
   }
 
   /**
-   * Checks a connection and its hello against this port's TLS and cluster key settings. Returns an error text on a
-   * mismatch, otherwise undefined.
+   * Returns an error text if the other side's use of TLS or of a cluster key does not fit this port's settings. Example: the
+   * port requires TLS, but the connection is not encrypted. Otherwise returns undefined.
    */
   problemOf({ socket }: Connection<Context>, { role, nonce, to }: Hello): string | undefined {
     const { tls, keys, address } = this.#security;
@@ -71,8 +72,8 @@ export class PortGuard<Context> {
   }
 
   /**
-   * Verifies the peer's proof: the HMAC with which it answers the challenge. Returns an error text if no cluster key
-   * matches, otherwise undefined. Throws DecodeError if `frame` is not a proof.
+   * To prove that it knows a cluster key, the peer signs this server's challenge with an HMAC. Checks that proof. Returns an
+   * error text if no cluster key matches, otherwise undefined. Throws DecodeError if `frame` is not a proof.
    */
   problemOfProof(connection: Connection<Context>, frame: Frame): string | undefined {
     const exchange = this.#exchanges.get(connection);

@@ -13,8 +13,8 @@ export class RateLimitedLog {
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
   /**
-   * The lines that were not logged, by reason. `line` is the latest one, and `more` counts the others. Once the log has
-   * reached `rateLimitedLinesMax`, lines with a new reason are all counted under "".
+   * Counts the suppressed lines for a later summary. The key is the `reason` given to `tell`. `line` is the latest line, and
+   * `more` counts the earlier ones. After `rateLimitedLinesMax` different reasons, all new reasons share the key "".
    */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 
@@ -24,8 +24,8 @@ export class RateLimitedLog {
   }
 
   /**
-   * Logs `line`, unless the current time window already has a line with this `reason`, or has `rateLimitedLinesMax`
-   * lines.
+   * Logs `line` if the limits allow it. Each period of `rateLimitedLinesMs` allows one line per `reason`, and
+   * `rateLimitedLinesMax` lines in total.
    */
   tell(line: string, reason = line): void {
     this.check();
@@ -37,7 +37,10 @@ export class RateLimitedLog {
     else this.#log(`${line}; more lines like this are left out for up to ${rateLimitedLinesMs} ms`);
   }
 
-  /** Counts `line` instead of logging it. `check` later logs a summary. Use few distinct reasons: each one takes memory. */
+  /**
+   * Suppresses `line`. Later, `check` logs the last suppressed line for each `reason`, with the number of the others. Each
+   * distinct `reason` takes memory until then, so use only a few.
+   */
   leaveOut(line: string, reason: string): void {
     this.#leftOut.set(reason, { line, more: (this.#leftOut.get(reason)?.more ?? -1) + 1 });
   }

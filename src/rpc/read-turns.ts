@@ -4,8 +4,8 @@ import { Queue } from "../lib/queue.ts";
 /** A connection whose input waits for a later turn of the event loop. */
 export interface Reader {
   /**
-   * Processes the waiting input. If this turn of the event loop reaches its limit of time or bytes first, the reader must
-   * call `ReadTurns.enqueue` again.
+   * Processes the buffered input. Each turn of the event loop has a budget of time and bytes for input. If the budget runs
+   * out while input remains, this method must call `ReadTurns.enqueue` to continue in a later turn.
    */
   readMore(): void;
 }
@@ -16,9 +16,9 @@ export interface ReadTurnOptions {
   /** How many bytes of input may be read in one turn of the event loop. */
   readonly bytesMax: number;
   /**
-   * Returns how many unanswered requests a connection may have before reading from it pauses. If omitted, there is no
-   * backpressure. Connections between members omit it, because two members that stop reading from each other could
-   * deadlock.
+   * Returns a limit for the unanswered requests of one connection. At the limit, the server stops reading from that
+   * connection. If this option is omitted, there is no backpressure. Omit it for connections between members: two members
+   * that stop reading from each other could deadlock.
    */
   readonly openRequestsMax?: () => number;
 }
@@ -37,7 +37,7 @@ export class ReadTurns {
   #bytes = 0;
   /** How many more input chunks may be read before the time budget is checked again. */
   #untilCheck = 0;
-  /** The connections with postponed input. */
+  /** The connections that have unread input, and wait to read it in a later turn of the event loop. */
   readonly #queue = new Queue<Reader>();
 
   constructor(clock: Clock, options: ReadTurnOptions) {
@@ -78,7 +78,7 @@ export class ReadTurns {
     return this.#queue.length > 0;
   }
 
-  /** Calls `readMore` of this reader in a later turn of the event loop. */
+  /** Queues a connection that still has unprocessed input. A later turn of the event loop calls its `readMore`. */
   enqueue(reader: Reader): void {
     if (!this.#hasBegun) this.#begin();
     this.#queue.push(reader);
@@ -101,7 +101,7 @@ export class ReadTurns {
 }
 
 /**
- * The time budget is checked once per this many input chunks, because reading the clock is slow compared with a small
- * request.
+ * Each turn of the event loop has a time limit for reading input. Reading the clock is slow compared with a small request,
+ * so the limit is checked only once per this many input chunks.
  */
 const chunksPerCheck = 4;

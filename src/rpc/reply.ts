@@ -138,5 +138,5 @@ export function decodeRefusal(reader: ByteReader): Refusal {
   };
 }
 
-/** The text of a refusal, and the address of the leader in it, may have at most this many bytes each. */
+/** A refusal contains an error text and the leader's address. Each may have at most this many bytes. */
 const refusalTextBytesMax = 4096;

@@ -20,15 +20,15 @@ export class Silence {
   }
 
   /**
-   * Returns how many checks in a row have found the peer silent. Pass true if the peer has shown a sign of life since the
-   * last check. A check that runs late does not raise the count, because this process was probably paused.
+   * Call this periodically. `hasHeard` is true if the peer has shown a sign of life since the last call. Returns the number
+   * of calls in a row without such a sign. A very late call does not count: this process itself was probably paused.
    */
   check(hasHeard: boolean): number {
     const nowMs = this.#clock.monotonicMs();
     const isLate = nowMs - this.#checkedAtMs > 2 * this.#everyMs;
     this.#checkedAtMs = nowMs;
     if (hasHeard) this.#misses = 0;
-    // If this check is late, this process was probably paused and has not read its input yet. Do not blame the peer then.
+    // A late check means that this process was probably paused. The peer's data may still wait unread, so count no miss.
     else if (!isLate) this.#misses++;
     return this.#misses;
   }

@@ -22,7 +22,10 @@
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
-/** The largest index, term or revision accepted in a snapshot. These counters keep growing, and must stay below 2^53. */
+/**
+ * The largest index, term or revision that a snapshot may have. JavaScript integers are exact only up to 2^53. Half of that
+ * leaves room for these counters to grow after the snapshot is installed.
+ */
 const placeMax = 2 ** 52;
 /** The version of the wire format of snapshots. */
 const version = 1;
@@ -34,9 +37,7 @@ export interface SnapshotHead {
   readonly term: number;
   readonly revision: number;
   readonly bytes: number;
-  /**
-   * The answering node's current feature level (kv/DESIGN.md). The snapshot may date from a time when the level was lower.
-   */
+  /** The current feature level of the node that sends the snapshot (kv/DESIGN.md). The snapshot's own level may be lower. */
   readonly level: number;
   /**
    * The oldest readable revision in the snapshot. Sent only to members, from feature level 2 on. If it is absent, the
@@ -81,7 +82,8 @@ export function decodeSnapshotHead(reader: ByteReader): SnapshotHead {
     level: reader.varint(),
     ...(reader.remaining > 0 && { historyFloor: reader.varint() }),
   };
-  // The member that installs the snapshot keeps incrementing these numbers, so they must be well below 2^53.
+  // JavaScript integers are exact only up to 2^53. These counters keep growing after the snapshot is installed, so they must
+  // start far below that.
   if (Math.max(head.index, head.term, head.revision) > placeMax)
     throw new DecodeError(`a snapshot's index, term or revision is larger than ${placeMax}`);
   if (head.historyFloor !== undefined && head.historyFloor > head.revision)

@@ -66,15 +66,15 @@ export const halfOpenMs = 10_000;
 
 // ---- Limits on the buffered input of one connection ----
 
-/** The most input, in bytes and in chunks, that a connection buffers for later processing before it pauses its socket. */
+/** A connection stops reading from its socket when this many received bytes, or chunks, wait to be processed. */
 export const unreadBytesMax = 64 * 1024;
 export const unreadChunksMax = 16;
 
 /** How often a listener drops the connections that are stuck in the middle of a frame: see `frameProgressBytesMin`. */
 export const frameProgressMs = 5_000;
 /**
- * While a frame is partly received, at least this many more bytes must arrive every `frameProgressMs`. Even a slow modem
- * sends several times as much.
+ * Once a peer has begun a frame, it must finish it or send this many more bytes every `frameProgressMs`. Otherwise the
+ * server drops the connection.
  */
 export const frameProgressBytesMin = 1024;
 
@@ -88,8 +88,8 @@ export const frameProgressBytesMin = 1024;
 export const clientBytesMax = 256 * 1024 * 1024;
 
 /**
- * The memory limit for all incoming connections from members together, in bytes. Real members need a few MiB, and rarely
- * more for a large value. The limit exists because any process can claim a member's node id.
+ * The memory limit for all incoming connections from members together, in bytes. Real members rarely need more than a few
+ * MiB. But any process can claim to be a member, and could otherwise fill the memory.
  */
 export const memberBytesMax = 128 * 1024 * 1024;
 
@@ -99,8 +99,8 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * When connections have freed much memory, the server runs the garbage collector `collections` times. It waits
- * `collectAfterMs` before each run, because the buffers may still be referenced at first. One run takes about 1 ms.
+ * After connections have released many buffers, the server waits this many ms and runs the garbage collector. It waits
+ * because the buffers may still be referenced at first. It does this `collections` times. One run takes about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;
@@ -134,22 +134,23 @@ export const connectTimeoutMs = 2000;
  */
 export const attemptEveryMs = 250;
 /**
- * One dial runs at most this many TCP connection attempts in parallel, because each takes a file descriptor. At the limit,
- * the dial keeps its first attempt and the newest ones.
+ * If a TCP connection attempt gets no answer, more attempts start in parallel. Each takes a file descriptor, so at most this
+ * many run at once for one connection. At the limit, a new attempt replaces the second-oldest one.
  */
 export const attemptsMax = 4;
 
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The longest pause between two attempts to connect to a peer, in ms. After a lost connection, a node may reconnect without
- * a pause, but only once in this time.
+ * The longest pause between two attempts to connect to a peer, in ms. When a connection breaks, the first attempt has no
+ * pause. To avoid a tight loop, a node skips the pause at most once per `backOffMaxMs`.
  */
 export const backOffMaxMs = 1000;
 
 /**
- * The reconnect backoff is reset if a connection has lasted this many ms. Keep this below the election timeout. Otherwise
- * frequent disconnects could grow the backoff until followers miss the leader's heartbeats and start an election.
+ * The pause before a reconnect grows with each attempt. It is reset once a connection has lasted this many ms.
+ * Keep this below the election timeout. Otherwise, on an unstable network, the pause could grow so long that followers miss
+ * the leader's heartbeats and start an election.
  */
 export const stableMs = 100;
 
@@ -169,17 +170,21 @@ export const checkEveryMs = 200;
 export const silentChecks = 3;
 
 /**
- * How often a listener pings the connections that have been silent since its last check. It closes a connection that is
- * silent at `keepAliveMissesMax` checks in a row. An idle client is pinged twice a minute.
+ * A listener checks its connections at this interval, in ms. If nothing has arrived since the last check, it sends a ping.
+ * After `keepAliveMissesMax` such checks in a row, it closes the connection.
  */
 export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;
 
 /**
- * While a peer sends a large frame, it cannot send pings. So the receiver sends pongs without a ping, to show that it is
- * alive. It starts after `unaskedPongBytesMin` bytes of the frame, and waits at least `unaskedPongEveryMs` between pongs.
+ * A ping cannot overtake a large frame. So the frame's sender would get no pong, and think that the receiver is dead. To
+ * prevent this, the receiver sends pongs on its own once `unaskedPongBytesMin` bytes of the frame have arrived. It sends at
+ * most one per `unaskedPongEveryMs`.
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;
-/** Once this many bytes of an incomplete frame have arrived, the owner of the connection may refuse the rest. */
+/**
+ * When this many bytes of an incomplete frame have arrived, the connection asks its owner whether to refuse the frame
+ * (`refuseLarge`). The rest of a refused frame is skipped, so it needs no memory.
+ */
 export const largeFrameBytesMin = 64 * 1024;

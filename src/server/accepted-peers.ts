@@ -28,16 +28,16 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Registers a peer's incoming connection after its handshake. From now on it is used for sending, instead of any older
-   * connection with the same `nodeId`, `bootId` and `purpose` (control or bulk).
+   * Registers a connection that a peer has opened, after its handshake. This server also sends on such connections. For each
+   * peer process (`bootId`) and `purpose` (control or bulk), it uses the newest one.
    */
   add(nodeId: NodeId, bootId: string, purpose: HelloPurpose, connection: Connection<ConnectionInfo>): void {
     this.#connections.set(nameOf(nodeId, bootId, purpose), connection);
   }
 
   /**
-   * Forgets a closed connection. If this node used it for sending, looks for an open connection to use instead. That one
-   * must come from the same peer process, and have the same `purpose` (such as "control" or "bulk").
+   * Called when an incoming connection has closed. If this node was sending on it, switches to another open connection with
+   * the same peer process and `purpose`, if there is one.
    */
   gone(connection: Connection<ConnectionInfo>): void {
     const { peer, bootId, purpose } = connection.context ?? {};

@@ -16,7 +16,7 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The check of the file descriptor limit assumes at least this many peers, so that a small cluster has room to grow. */
+/** The server requires enough file descriptors for this many peers, even if it has fewer. So a small cluster can grow. */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
@@ -26,8 +26,8 @@ const processDescriptors = 56;
 /** Connections reserved for handshakes in progress, during which the server cannot yet tell peers from clients. */
 const newConnectionsMin = 24;
 /**
- * The most connections that this node opens to each peer: one for control messages, one for large messages, and a
- * replacement for each while the original is unresponsive.
+ * This node opens at most this many connections to each peer. It normally has two: for control messages, and for large
+ * messages. If one stops responding, the node dials a replacement while the old one is still open.
  */
 const dialledPerMember = 4;
 const acceptedPerMember = 2 * (connectionsOfOneKindMax + unadmittedConnectionsMax);
@@ -41,7 +41,10 @@ export interface Descriptors {
   readonly http?: number;
 }
 
-/** Computes a server's file descriptor budget at startup. HTTP gets at most half of the descriptors left for clients. */
+/**
+ * Decides at startup how many HTTP connections fit into the file descriptor `limit`. HTTP gets at most half of the
+ * descriptors that are free for clients, but never fewer than `httpConnectionsMin`.
+ */
 export function descriptorsOf(
   limit: number | undefined,
   { servers, http }: Pick<ServerConfig, "servers" | "http">,
@@ -74,8 +77,8 @@ function roomOf({ limit, others }: { readonly limit: number; readonly others: nu
 }
 
 /**
- * Returns how many clients may connect. `connections` limits all incoming connections. A part of it is reserved for peers
- * and for unfinished handshakes. Clients get the rest, but at most `wanted`.
+ * Returns how many clients may connect. The server accepts `connections` connections in total, and reserves some of them for
+ * peers and unfinished handshakes. Clients get the rest, but at most `wanted`.
  */
 export function clientsMaxOf(descriptors: Descriptors, connections: number, wanted: number): number {
   return Math.max(0, Math.min(wanted, connections - unknownPeerConnectionsMin - reservedOf(descriptors)));

@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * The Raft log must reach at least this batch number, or it has lost data. A batch is one write to the log. The file
-   * `admitted` records that this batch was synced.
+   * Each write to the Raft log (a batch) has a serial number. The file `admitted` says that the batch with this number was
+   * synced. So a log that ends before this batch has lost data.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -134,8 +134,9 @@ class Examination {
   }
 
   /**
-   * Checks the file `boots` (the starts of this server) and the file `admitted` (its records about peers). Reads `#batchMin`
-   * from `admitted`. If the server is not in a cluster yet, the files may be missing, so this method does nothing.
+   * Checks the files `boots` (this server's starts) and `admitted` (its records about peers). `admitted` also says how far
+   * the Raft log was synced. This method saves that position in `#batchMin`, for the later check of the log.
+   * Does nothing if the server is not in a cluster yet, because the files may then be missing.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -181,8 +182,8 @@ class Examination {
   }
 
   /**
-   * Reports corruption if the Raft log has lost synced writes, that is, if it ends before batch `#batchMin`. Skips a log
-   * with other damage, because the real end of such a log is unknown.
+   * The writes to the Raft log are numbered, and write number `#batchMin` is known to be synced. If the log ends before that
+   * write, reports corruption. Skips a log with other damage, because its real end is unknown.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;
@@ -277,7 +278,7 @@ class Examination {
       log.firstIndex === firstIndex &&
       firstEntry?.kind === "config" &&
       equalBytes(firstEntry.data, encodeMembers(identity.members));
-    // Do not report an unreadable first entry here: it is already among `findings`.
+    // If the first entry could not be read and `findings` already lists damage in the log, do not report it twice.
     if (isSame || isForming || (firstEntry === undefined && findings.length > 0)) return;
     const found = firstEntry === undefined ? "a log without entries" : "another first entry";
     this.#find(
@@ -319,8 +320,8 @@ class Examination {
       );
       return;
     }
-    // The log must contain the last entry that the store has applied. Report nothing here if the log is missing, or if
-    // damage may hide the entry. `checkLog` reports those cases.
+    // Check that the Raft log contains the last entry that the store has applied.
+    // If the entry is not found because the log is missing or damaged, add no second error: `checkLog` reports the cause.
     if (this.#log?.log === undefined || term === applied.term) return;
     if (term === undefined && this.#log.findings.length > 0) return;
     const { lastIndex } = this.#log.log;

@@ -19,11 +19,11 @@ export interface FormRequest {
   readonly place: number;
   readonly nodeId: NodeId;
   readonly servers: string;
-  /** The checksum of the backup from which the sender's data folder was restored, or "" if it was not restored. */
+  /** If the sender's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
   /**
-   * The new cluster, as proposed by the first server in the configured list. Undefined if the request only polls the
-   * receiver's state.
+   * The first server in the configured list proposes the new cluster in this field. If it is undefined, the sender only
+   * asks for the receiver's state.
    */
   readonly prepare: { readonly clusterId: string; readonly members: Members } | undefined;
 }
@@ -31,7 +31,7 @@ export interface FormRequest {
 export interface FormReply {
   readonly place: number;
   readonly nodeId: NodeId;
-  /** The checksum of the backup from which the replying server's data folder was restored, or "" if it was not restored. */
+  /** If the replying server's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
   readonly state: FormationState;
   readonly clusterId: string;

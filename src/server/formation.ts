@@ -27,11 +27,11 @@ export interface FormationOptions {
   readonly level: number;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
-  /** Logs which servers are holding up the cluster's formation, and why. */
+  /** A new cluster needs all its servers. This callback logs which ones are still missing, and why. */
   readonly log: (line: string) => void;
   /**
-   * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Called
-   * before the state "formed" is stored, so that even after a crash a formed server has these entries.
+   * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Only after
+   * that does the server mark its data folder as "formed". So a formed folder has these entries, even after a crash.
    */
   readonly bootstrap: (identity: Identity, done: (error?: Error) => void) => void;
 }
@@ -57,8 +57,8 @@ const checksumDigitsShown = 12;
  *
  * Each server writes its state to disk before announcing it, so formation can continue after a crash.
  *
- * A server without a cluster stops if it finds that the cluster is already formed. This server may be a member that has
- * lost its data folder, and with it acknowledged entries, so it must not vote again.
+ * A member that has lost its data folder looks like a new server. It has forgotten entries that it acknowledged, so it
+ * must not vote again. Therefore a new server stops if it finds that the cluster is already formed.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -104,8 +104,8 @@ export class Formation {
   }
 
   /**
-   * Answers another server's request to form a cluster. An accepted proposal is saved to disk before the reply is
-   * returned.
+   * Answers another server's request to form a cluster. The request may propose a cluster id and a list of members. If this
+   * server accepts them, it saves them to disk before it replies.
    */
   answer(request: FormRequest): FormReply {
     const refusal = this.#accept(request);
@@ -117,8 +117,8 @@ export class Formation {
   }
 
   /**
-   * Checks another server's request to form a cluster. If the request proposes a cluster id and members, and this server
-   * accepts them, stores them. Returns the reason for a refusal, or undefined.
+   * Accepts or refuses another server's request to form a cluster. Returns the reason for a refusal, or undefined. If an
+   * accepted request contains the new cluster's id and members, this server saves them.
    */
   #accept(request: FormRequest): string | undefined {
     const disagreement = disagreementWith(this.#options.servers, this.#identity, request);
@@ -196,8 +196,8 @@ export class Formation {
   }
 
   #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
-    // Run `#checkFormed` on all replies before `#checkForming`. An error from `#checkForming` tells the operator to empty
-    // the data folders. That advice would destroy a cluster that has already formed.
+    // Both checks can throw, so their order matters. First look in all replies for a cluster that already exists.
+    // The error of `#checkForming` advises the operator to empty all data folders, which would destroy such a cluster.
     for (const check of [this.#checkFormed, this.#checkForming])
       for (const [at, reply] of replies.entries())
         if (reply !== undefined) check.call(this, this.#options.servers[places[at]!]!, reply);
@@ -210,8 +210,8 @@ export class Formation {
   }
 
   /**
-   * Throws if the remote `server` belongs to a formed cluster that this node is not part of. This node may be a member that
-   * has lost its data. It must not vote again, because it has forgotten its votes and its log.
+   * Throws if `server` is already in a formed cluster, and this node does not have that cluster's id. Then this node may be
+   * a member that has lost its data folder. It must not vote again, because it has forgotten its votes and its log.
    */
   #checkFormed(server: ListedServer, reply: FormReply): void {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
@@ -228,10 +228,9 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a cluster, and one of these is true:
-   * - This node has a different cluster id.
-   * - This node has no cluster id, and is first in the list of servers. The first server creates the id, so this node must
-   *   have lost its data.
+   * Throws if `server` is forming a cluster whose id this node does not have.
+   * A node without any cluster id normally passes this check, because it gets the id later. The first node in the list of
+   * servers does not pass: it creates the id, so it must have lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -368,7 +367,8 @@ function disagreementWith(
   request: FormRequest,
 ): string | undefined {
   const own = formatServers(servers);
-  // The error texts below may appear in the log of either server, so they name both instead of saying "this server".
+  // Both this server and the sender of the request may log these errors. In the sender's log, the words "this server" would
+  // mislead. So the texts name each server.
   const address = servers[identity.place];
   const here = address === undefined ? `the server with "me" ${identity.place}` : formatServer(address);
   const there = `the server with "me" ${request.place}`;

@@ -7,8 +7,8 @@ const collectEveryBytes = 2 * 1024 * 1024;
 const pauseMsMin = 25;
 
 /**
- * Requests garbage collections in proportion to the network traffic, because requests and replies cause nearly all garbage.
- * By itself, the runtime lets tens of MB pile up between two collections.
+ * By itself, the runtime lets tens of MB of garbage pile up. This class runs the garbage collector sooner. Nearly all
+ * garbage comes from requests and replies, so the class counts the network bytes to decide when.
  */
 export class GarbagePacer {
   readonly #traffics: readonly Traffic[];
@@ -21,7 +21,7 @@ export class GarbagePacer {
     this.#env = env;
   }
 
-  /** Call after the replies of a turn of the event loop were sent, so that they do not wait for the collection. */
+  /** Requests a garbage collection if one is due. Call this after sending the replies, so that it does not delay them. */
   turnEnded(): void {
     let bytes = 0;
     for (const { sentBytes, receivedBytes } of this.#traffics) bytes += sentBytes + receivedBytes;

@@ -58,8 +58,8 @@ export class Gateway {
   }
 
   /**
-   * Called after each handshake. If `accept` made the connection for an HTTP client, gives the connection that client's
-   * login, and counts its requests in the HTTP metrics.
+   * Called after the handshake of any connection. HTTP clients use in-process connections, which `accept` creates. Such a
+   * connection now gets the login of its HTTP client, and its requests will count as HTTP requests in the metrics.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;

@@ -46,14 +46,17 @@ export class Joining {
   /** The client-facing address of the server to which this node currently sends its join request. */
   #asked: Address;
   #end: ClientEnd;
-  /** True while this node asks a server for its peer port. This node then sends the join request to that port. */
+  /**
+   * A node with credentials must send its join request to a server's port for peers, but it knows only the port for clients.
+   * True while the node asks the server for the port for peers.
+   */
   #isLocating = false;
   /**
-   * Member addresses that a contacted server has reported. They are tried as well, because the servers from `via` may be
-   * gone.
+   * The member addresses that this node has learned from a server. It sends its join request to them too, because the
+   * servers that it knew at first (`options.via`) may be down.
    */
   #learned: readonly Address[] = [];
-  /** The round-robin position of `#nextServer` in the list of known servers. */
+  /** This node asks the known servers in turn. This is the index of the server that `#nextServer` chose last. */
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;
@@ -139,7 +142,7 @@ export class Joining {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // A follower may now have the leader's old address, and so redirect to itself. In that case, try the next server.
+    // A follower may name its own address as the leader's, if the leader had that address before. Ignore such a redirect.
     const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
@@ -149,7 +152,7 @@ export class Joining {
     this.#end = this.#endAt(next);
   }
 
-  /** Returns the next server to send the join request to, cycling through `via` and `#learned`. */
+  /** Returns the next server to ask, round-robin: the given servers (`via`), then the members that a server has named. */
   #nextServer(): Address {
     const own = formatAddress(this.#options.address);
     const known = new Map(this.#options.via().map((server) => [formatAddress(server), server]));
@@ -161,11 +164,10 @@ export class Joining {
   }
 
   /**
-   * Opens the connection for the join request. If this node has neither a cluster key nor a peer certificate, it connects as
-   * a client. Otherwise it takes two steps:
+   * Returns a connection to `address`. A node without a cluster key or peer certificate sends its join request on it.
    *
-   * 1. It asks `address` for the peer port, without authentication.
-   * 2. It connects to that port and authenticates.
+   * A node with such credentials must use the server's port for peers. So the returned connection only asks for that port,
+   * without authentication. When the answer arrives, an authenticated connection to that port replaces `#end`.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

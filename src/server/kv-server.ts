@@ -301,7 +301,7 @@ export class KVServer {
       folder: this.#config.dataDir,
       servers: this.#config.servers,
       identity: this.#folder.identity,
-      // Each founding server offers a feature level, and the new cluster begins with the lowest offer.
+      // Each server reports the highest feature level that it may use. The new cluster starts at the lowest of these.
       level: Math.min(this.#level, this.#config.levelMax ?? this.#level),
       newId: () => newId(this.#env),
       log: (line) => this.#log("info", line),

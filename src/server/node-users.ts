@@ -21,11 +21,11 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
   readonly eachClient: EachClient;
 }
 
-/** The timeout, in ms, for proposing a new signing key or a reset of authentication. The node then tries again. */
+/** A node retries its proposal of a new signing key, or of an authentication reset, after this many ms without a result. */
 const proposalMs = 2000;
 /**
- * With authentication enabled, the node flushes the store after users change, so that a restart keeps the change. Each flush
- * creates a file, so the node waits at least this many ms between two such flushes.
+ * With authentication enabled, the node flushes the store after users change. Otherwise a restarted node could use the old
+ * permissions until it has replayed its log. Each flush creates a file, so these flushes are at least this many ms apart.
  */
 const flushEveryMs = 1000;
 
@@ -101,9 +101,9 @@ export class NodeUsers {
   }
 
   /**
-   * Flushes the store after permissions have changed. After a restart, a node may have to wait for a leader before it can
-   * replay its newest log entries. Meanwhile it serves stale reads and backups. Without the flush, it could check them
-   * against the old permissions.
+   * Flushes the store after permissions have changed, so that a restart does not bring the old permissions back. The Raft
+   * log is not enough: a restarted node may need a leader before it can replay the newest entries. While it waits, it
+   * already serves stale reads and backups.
    */
   #flushChanges(revision: number): void {
     const atMs = this.#options.env.clock.monotonicMs();
@@ -137,8 +137,8 @@ export class NodeUsers {
   }
 
   /**
-   * Logs `line` and deletes the file `auth-reset`. If the deletion fails, the next start may request the same reset of
-   * authentication again. That is harmless: the cluster remembers the ids of recent resets, and applies each only once.
+   * Logs `line`, and deletes the file `auth-reset`, which asks this server to reset authentication. If the deletion fails,
+   * the server may repeat the request at its next start. That is harmless: the cluster never repeats a recent reset.
    */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;

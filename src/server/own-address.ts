@@ -56,8 +56,8 @@ export class OwnAddress {
     const { nodeId, join } = this.#options;
     const known = members.find((member) => member.nodeId === nodeId);
     if (known !== undefined && !isSameProfile(known, this.#own)) this.#moved(known);
-    // If this node has joined but has no member list yet, repeat the join request. Otherwise the list may never come: the
-    // cluster may have removed this node, or all members may have new addresses.
+    // A node that has just joined waits for the leader to send the member list. The list may never come: the node may have
+    // been removed, or all members may have new addresses. So while the list is empty, send the join request again.
     const others = () => [...(join === undefined ? [] : [join]), ...this.#options.others()];
     if (members.length === 0 && others().length > 0) this.#ask(others);
     this.#compareLists(members);
@@ -82,8 +82,8 @@ export class OwnAddress {
   }
 
   /**
-   * Asks the leader to store the new address of this node. The other members may have new addresses, too, so all their known
-   * addresses are tried.
+   * The cluster's record of this node (`known`) is outdated, so this node asks the leader to update it. To find the leader,
+   * it tries every known address of the other members, because they may have moved too.
    */
   #moved(known: Profile): void {
     const { others } = this.#options;
@@ -97,7 +97,7 @@ export class OwnAddress {
     this.#ask(others);
   }
 
-  /** Asks the leader to store the address of this node. Calls `failed` when the cluster refuses this node for good. */
+  /** Asks the leader to store this node's address. If the cluster refuses permanently, calls the callback `failed`. */
   #ask(via: () => readonly Address[]): void {
     const { env, clusterId, nodeId, address, level, log, failed } = this.#options;
     if (this.#asking !== undefined) return;

@@ -23,14 +23,15 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * The incoming connections of peers, in groups, oldest first. Each group has its own limit of connections.
+   * The incoming connections of peers, grouped by node id, purpose and `isAdmitted`, oldest first. When a group has too many
+   * connections, its oldest one is closed.
    *
-   * The connections of a group have the same node id, kind and `isAdmitted`. A server on a copied data folder has the id of
-   * a real member, but its `isAdmitted` is false. So it is in another group, and cannot evict that member's connections.
+   * A server on a copied data folder has the id of a real member, but does not pass the folder check (`isAdmitted`). So it
+   * gets a separate group, and cannot push out the real member's connections.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();
-  /** Connections of nodes that were not known as members when they connected. */
+  /** The connections of nodes that were not in the list of members when they connected. They share one limit. */
   readonly #unknown = new Set<Connection<ConnectionInfo>>();
   #formCount = 0;
 

@@ -13,8 +13,8 @@ import { newId } from "../replica/folder/ids.ts";
 
 export const resetMarkName = "auth-reset";
 /**
- * The file `auth-reset` is ignored once it is older than this many ms. Otherwise a server started weeks later with a
- * forgotten file would disable authentication for the whole cluster.
+ * A server that starts with the file `auth-reset` disables authentication for the whole cluster. A forgotten file must not
+ * do that weeks later. So the server ignores a file that is older than this many ms.
  */
 const markLifeMs = 3_600_000;
 

@@ -1,18 +1,19 @@
 /** Limits of a server that cannot be configured. */
 
 /**
- * A peer opens one connection to this server for control messages, and one for large messages. This is the limit for each
- * kind. After a network fault there may be three: one that hangs, one that is closing, and a new one.
+ * A peer needs two connections to this server: one for control messages, and one for large messages. It may have this many
+ * of each kind. After a network fault, one may hang and one may be closing while the peer opens a third.
  */
 export const connectionsOfOneKindMax = 3;
 /**
- * When a peer starts, this server checks that the peer's data folder is not a copy or rolled back. Until the peer passes, it
- * may have this many connections of each kind: `control` (small messages) and `bulk` (large messages).
+ * The connection limit for a peer that has not yet passed the check for a copied or rolled-back data folder. The limit
+ * applies separately to `control` connections (small messages) and `bulk` connections (large messages).
  */
 export const unadmittedConnectionsMax = 2;
 /**
- * This server accepts at most this many connections from peers that are not in its list of members. A server that has just
- * joined has no list yet, so all peers count. With few file descriptors, the limit can drop to `unknownPeerConnectionsMin`.
+ * Limits the connections from unknown peers, which are not in this server's list of members. A server that has just joined
+ * has no list yet, so every peer is unknown to it. If file descriptors are scarce, the server lowers the limit, but not
+ * below `unknownPeerConnectionsMin`.
  */
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;
@@ -29,8 +30,8 @@ export const formConnectionsMax = 16;
 export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;
 /**
- * The time and the bytes that a server may spend on reading input from peers in one turn of the event loop. Peers are
- * limited like clients, because any process can claim to be a peer.
+ * In one turn of the event loop, a server reads from its peers for at most this time, and at most this many bytes. Without
+ * these limits, a client could avoid its own limits by claiming to be a peer.
  */
 export const peerTurnMs = 4;
 export const peerTurnBytesMax = 8 * 1024 * 1024;

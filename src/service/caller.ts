@@ -18,8 +18,8 @@ export interface Source {
   /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
   /**
-   * Adjusts the memory charged to this connection for its pending requests. `bytes` is positive when a request is queued,
-   * and negative when it is done.
+   * The server counts how much memory each connection uses. Call this with a request's size when the request is queued, and
+   * with the negative size when the request is done.
    */
   hold(bytes: number): void;
 }
@@ -52,14 +52,14 @@ export interface Caller extends Asker {
   unknown(text: string): void;
 }
 
-/** One request (`Caller`) or several lease renewals (`RenewalBatch`) that wait for the outcome of a proposed command. */
+/** Receives the outcome of a proposed command. It is one request (`Caller`), or a batch of renewals (`RenewalBatch`). */
 export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
 
 /** Optional details of a refusal, which the client needs for a retry. */
 export interface RefusalFacts {
   /**
-   * The current time on the cluster's clock for leases, in ms. A client needs it as the creation time of a new session. Set
-   * only when the leader has refused a forwarded request.
+   * Set only if the leader has refused a forwarded request: the leader's time, in ms on the clock that expires leases.
+   * The client needs it to open a new session, because a session must state its creation time on that clock.
    */
   readonly leaseMs?: number | undefined;
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */

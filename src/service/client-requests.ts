@@ -100,8 +100,8 @@ export class ClientRequests {
       case method.propose: {
         const bytes = reader.rest();
         const request = new ClientRequest(this.#replies, connection, number, requestId, head);
-        // Refuse a command that needs a higher feature level than this node supports. Forwarding would not help: the leader
-        // accepts only commands that all members support.
+        // The command is too new for this node, so refuse it. Forwarding would not help: the leader accepts a type of
+        // command only if all members support it.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
         const command = commandOf(number, bytes);
         if (command.type === "transaction" && request.isFromOlderClient)
@@ -135,7 +135,10 @@ export class ClientRequests {
     }
   }
 
-  /** Checks the permission for a request that does not go to `KvService`. Returns false after it has sent a refusal. */
+  /**
+   * Returns true if the request may go on. If its user lacks a login or a permission, sends a refusal and returns false.
+   * Requests for `KvService` are not checked here.
+   */
   #permit(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
     const {
       service: { gate },
@@ -197,8 +200,8 @@ const forTheLeader: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * Decodes the command of a request. Throws DecodeError if it is malformed, or does not match the RPC method `number`, such
- * as a delete command in a put request.
+ * Decodes the command in a request. `number` is the request's RPC method. Throws DecodeError if the command is malformed
+ * or does not fit the method, for example a delete command in a put request.
  */
 function commandOf(number: number, bytes: Bytes): Command {
   const command = decodeCommand(bytes);
@@ -217,8 +220,8 @@ class ClientRequest implements Caller, ReplyTo {
   readonly login: Login | undefined;
   readonly arrivedMs: number;
   /**
-   * The request's transaction. Set only for an old client that cannot decode lease and expiry fields. The server needs the
-   * transaction to find those fields in the result and remove them.
+   * An old client cannot decode the lease and expiry fields in a transaction's result, so the server removes them. To parse
+   * the result, the server needs the transaction, and keeps it here. Undefined for newer clients.
    */
   olderTransaction: Transaction | undefined;
   protected readonly options: number;

@@ -51,8 +51,8 @@ function problemOf(command: KeyCommand, limits: KeyLimits): Problem | undefined 
 }
 
 /**
- * Checks the key and value sizes in both branches of a transaction, since either may run. Range bounds are not checked: a
- * client continues a scan at the last key plus a zero byte, which may exceed the key size limit.
+ * Checks the sizes of keys and values in both branches of a transaction. Skips the bounds of ranges, because a valid bound
+ * can be longer than any key. For example, a client continues a scan after the key "a" at the bound "a\0".
  */
 function problemOfTransaction(transaction: Transaction, limits: KeyLimits): Problem | undefined {
   for (const { keys } of transaction.comparisons) {

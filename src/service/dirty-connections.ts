@@ -5,7 +5,7 @@ import type { ConnectionInfo } from "./connection-info.ts";
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
-  /** True from `turnBegins` until `flush`. In that time a flush is already planned, so new replies do not schedule one. */
+  /** True if `flush` is certain to run later in this turn of the event loop. A new reply then need not schedule it. */
   #isFlushDue = false;
 
   constructor(schedule: () => void) {

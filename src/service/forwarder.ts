@@ -56,14 +56,14 @@ export class Forwarder {
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
     const call = new CommandCall(this, caller, command);
     this.#send(leader, call);
-    // If `offset` is negative, the call still waits for a connection to the leader. Meanwhile `command` would keep the whole
-    // receive buffer (`chunk`) in memory. So copy the command if it is much smaller than the buffer.
+    // A negative `offset` means that the call must wait for a connection to the leader. `command` points into `chunk`, and
+    // would keep that whole buffer in memory during the wait. So copy the command if it is much smaller than the buffer.
     if (call.offset < 0) call.bytes = ownedBytes(command, chunk);
   }
 
   /**
-   * Forwards a read to the leader when this node lags too far behind to answer it. A ReadIndex request (`IndexRead`) is
-   * refused instead of forwarded.
+   * This node lags too far behind to answer `read`, so it forwards the read to the leader. Exception: a read of type
+   * "index" is a ReadIndex request from a follower that takes this node for the leader. This node refuses it.
    */
   read(read: Read): void {
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
@@ -146,8 +146,8 @@ abstract class ForwardedCall implements PendingCall {
   }
 
   /**
-   * Called when the request could not be encoded. Nothing was sent, so the caller gets the same answer as after a failed
-   * connection. An AssertionError is always a bug, so it is thrown and ends the process.
+   * Called when the request to the leader could not be encoded. Handles this like a connection that failed before anything
+   * was sent. An AssertionError is always a bug, so this method throws it, which ends the process.
    */
   reject(error: unknown): void {
     if (error instanceof AssertionError) throw error;
@@ -235,8 +235,8 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // Pass a permanent refusal on to the client. Report any other failure as ErrWrongLeader, so that the client retries.
-    // NoKeyValue means that this leader is too old to decode the read. That is not permanent: the next leader may be newer.
+    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
+    // A retry can help after NoKeyValue: this leader's release cannot decode the read, but the next leader may be newer.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

@@ -74,7 +74,7 @@ export class KvService {
    * The key is the number of the batch.
    */
   readonly #unconfirmed = new Map<number, Read[]>();
-  /** New reads that need a read index. `turnBegins` requests one index for all of them. */
+  /** Reads whose ReadIndex round has not started yet. `turnBegins` starts one round for all of them. */
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
@@ -131,8 +131,8 @@ export class KvService {
   /**
    * Refuses a command whose sender has no valid login.
    *
-   * There is one exception. A command can lock out its own sender, for example by enabling authentication. So a retry of an
-   * applied command still gets the original result, if that result contains no data.
+   * Exception: a retry of an applied command gets the original result, if that result contains no data. For example, an
+   * anonymous client enables authentication, and the reply is lost. Its retry has no login, but must still report success.
    */
   #turnAway(caller: Caller, command: Command): void {
     const earlier =
@@ -178,7 +178,7 @@ export class KvService {
     );
   }
 
-  /** Timestamps an encoded command and proposes it. If keys or leases are due to expire, proposes `expire` first. */
+  /** Adds the time to the encoded command `owned`, and proposes it. First proposes to delete any expired keys and leases. */
   #start(
     caller: Proposer,
     owned: Bytes,
@@ -219,8 +219,8 @@ export class KvService {
   }
 
   /**
-   * Called when the log entry `id` is applied. Sends `result` to the requests that wait for it. If a request was proposed
-   * at this index in another term, a new leader has overwritten its entry, and the reply says that the outcome is unknown.
+   * Called when the log entry `id` is applied. Answers the requests that were proposed at its index. A request with the same
+   * term gets `result`. Any other request gets "outcome unknown", because another leader has overwritten its entry.
    */
   applied(id: EntryId, result: Result): void {
     const chain = this.#waiters.take(id.index);
@@ -302,11 +302,11 @@ export class KvService {
   }
 
   /**
-   * Fails the pending requests when this node loses the leadership or stops. Refuses reads. A proposed command may still
-   * commit, so its client is told that the outcome is unknown.
+   * Called when this node loses the leadership or stops. A proposed command may still commit, so its client gets the answer
+   * "outcome unknown". Pending reads are refused, except for two kinds that a follower can also answer:
    *
-   * Two kinds of reads stay pending, because this node need not lead to answer them. One kind waits until this node has
-   * applied more of the log (`#behind`). The other waits for a read index from another node.
+   * - reads that wait for a read index from another node
+   * - reads that have their read index, and wait until this node has applied it (`#behind`)
    */
   lostLeadership(): void {
     this.#renewals?.refused("ErrWrongLeader", "This node does not lead any more");
@@ -373,7 +373,8 @@ export class KvService {
    * state, and a read at a given revision that this node has already applied.
    */
   #hasStateFor(read: Read): boolean {
-    // With authentication enabled, even a read at a past revision needs ReadIndex, to get the newest permissions.
+    // The user may have just lost a permission, and this node may not know that yet. So with authentication enabled, only a
+    // stale read may skip ReadIndex.
     if (this.gate.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" ? read.range.revision : 0;
     return revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
@@ -384,8 +385,8 @@ export class KvService {
   }
 
   /**
-   * Asks the leader for a read index. This node must apply the log up to that index before it answers these reads. If a read
-   * may not be forwarded to the leader, refuses that read instead.
+   * Asks the leader for one read index for these reads. This node answers them after it has applied the log up to that
+   * index. A read is refused instead if its request does not allow forwarding, or if no leader is known.
    */
   #askLeader(reads: readonly Read[]): void {
     const asked: Read[] = [];
@@ -410,7 +411,9 @@ export class KvService {
     this.#options.driver.schedule();
   }
 
-  /** Subtracts `reads` from the counter `#waitingReads`, and returns them unchanged. */
+  /**
+   * Call this when `reads` stop waiting for their ReadIndex, even after a failure. Lowers the counter and returns `reads`.
+   */
   #countAsReady(reads: readonly Read[]): readonly Read[] {
     this.#waitingReads -= reads.length;
     return reads;
@@ -441,7 +444,8 @@ export class KvService {
 
 const busyText = "Too many requests wait already; try again in a moment";
 /**
- * If a follower takes longer than this (ms) to apply the entries that a read must see, it forwards the read to the leader.
+ * Before a follower answers a read, it must apply the log up to the read index. If that takes more than this many ms, the
+ * follower forwards the read to the leader.
  */
 const behindMsMax = 200;
 

@@ -40,7 +40,9 @@ export class MemberRequests {
   readonly #joins: Joins;
   /** Requests that wait until a quorum confirms this node's leadership, keyed by the id passed to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
-  /** The last id passed to `driver.readIndex`. It counts down from 0, to avoid the positive ids that `KvService` uses. */
+  /**
+   * The id of the last `driver.readIndex` call from this class. Ids are negative, because `KvService` uses positive ones.
+   */
   #context = 0;
 
   constructor(options: MemberRequestsOptions) {
@@ -102,8 +104,8 @@ export class MemberRequests {
   }
 
   /**
-   * Called when a quorum has confirmed that this node leads. `context` identifies the ReadIndex request. If a membership
-   * request waits for this confirmation, runs it and returns true. Otherwise returns false.
+   * A membership request first waits for a ReadIndex round, which confirms that this node still leads. Call this when the
+   * round `context` has succeeded. Runs the request that waits for this round. Returns false if there is no such request.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

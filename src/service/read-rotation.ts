@@ -1,7 +1,7 @@
 import { Queue } from "../lib/queue.ts";
 import type { Source } from "./caller.ts";
 
-/** The part of a read that ReadRotation uses. The source of a read is the connection from which it came. */
+/** A read request. `ReadRotation` needs to know only its `source`: the connection on which it arrived. */
 interface Sourced {
   readonly source: Source;
 }
@@ -70,7 +70,7 @@ export class ReadRotation<Read extends Sourced> {
     }
   }
 
-  /** Resumes a connection that was paused by backpressure. Called when its send buffer drains. */
+  /** A connection's reads wait while its send buffer is full. Call this when the buffer has room, to resume those reads. */
   hasRoomAgain(source: Source): void {
     if (!this.#parked.delete(source)) return;
     const queue = this.#queueOf(source);
@@ -116,8 +116,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Answers the next few reads of one connection. Returns an estimate of the work done: 1 for the call, plus 1 for each
-   * small value, plus `shareReads` for a large value.
+   * Answers the next few reads of one connection. Returns their cost, so that the caller knows when to check its time limit.
+   * A small value costs 1, and a large value costs `shareReads`. The call itself adds 1.
    */
   #answerShare(queue: ReadQueue<Read>): number {
     const { source, reads } = queue;

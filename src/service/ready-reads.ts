@@ -18,7 +18,7 @@ export interface ReadyReadsOptions {
   readonly driver: Pick<Driver, "applied">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Records the revisions of paged reads, so that automatic compaction does not discard them between two pages. */
+  /** All pages of a scan read the same revision. Noting it here asks automatic compaction to keep it for the next page. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
 }
 
@@ -34,16 +34,22 @@ export class ReadyReads {
   readonly #options: ReadyReadsOptions;
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
-  /** The deadline for single-key reads in this turn of the event loop, in monotonic ms. 0 before the turn's first read. */
+  /**
+   * At this time (monotonic ms), the remaining single-key reads must wait for the next turn of the event loop. It is 0
+   * until the current turn begins to answer reads.
+   */
   #untilMs = 0;
-  /** When this event loop turn's budget for range reads runs out, in monotonic ms. 0 before the turn's first range read. */
+  /**
+   * Range reads get limited time in each turn of the event loop. This is their deadline in the current turn, in monotonic
+   * ms. It is 0 until the first range read of the turn.
+   */
   #pagesUntilMs = 0;
 
   constructor(options: ReadyReadsOptions) {
     this.#options = options;
   }
 
-  /** The number of queued reads, excluding those of connections that are paused by backpressure. */
+  /** The number of queued reads. If a connection is paused because of too much unsent output, its reads do not count. */
   get count(): number {
     return this.#small.count + this.#pages.count;
   }
@@ -54,7 +60,7 @@ export class ReadyReads {
     this.#pages.add(reads.filter(isPage));
   }
 
-  /** Resets the time budgets for reads. Called at the start of each turn of the event loop. */
+  /** Reads may use only a limited time in each turn of the event loop. Call this when a turn starts, to reset that time. */
   turnBegins(): void {
     this.#untilMs = 0;
     this.#pagesUntilMs = 0;
@@ -70,7 +76,7 @@ export class ReadyReads {
     if (this.#hasTimeForPages()) this.#pages.answer(this.#hasTimeForPages);
   }
 
-  /** Resumes a connection that was paused by backpressure. Called when its send buffer drains. */
+  /** While a connection's send buffer is full, its reads wait. Call this when the buffer has room, so that they continue. */
   hasRoomAgain(source: Source): void {
     this.#small.hasRoomAgain(source);
     this.#pages.hasRoomAgain(source);
@@ -113,8 +119,8 @@ export class ReadyReads {
   }
 
   /**
-   * Answers a range read with one page. Returns Infinity as the read's cost, so that `ReadRotation` moves on to the next
-   * connection. Returns 0 if the read has timed out or `#isRefused` refuses it.
+   * Answers a range read with one page. Returns Infinity, which tells `ReadRotation` that this read was large, so another
+   * connection is served next. Returns 0 (a small read) if the read has timed out or `#isRefused` refuses it.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;

@@ -38,7 +38,7 @@ export class RenewalBatch implements Proposer {
     this.remainingMs = Math.max(this.remainingMs, caller.remainingMs);
   }
 
-  /** Returns the encoded command for all requests. */
+  /** Encodes one `renew` command that renews the leases of all requests in this batch. */
   command(): Bytes {
     return joinedRenewCommand(this.#requests);
   }

@@ -34,8 +34,8 @@ export interface RepliesOptions {
 }
 
 /**
- * Maps new error statuses to old ones. A client or member below feature level 4 does not know the new status, so it gets the
- * old one. None of these statuses is retryable.
+ * Clients and members below feature level 4 do not know the statuses on the left. They get the status on the right instead.
+ * None of these statuses is retryable.
  */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",
@@ -103,8 +103,8 @@ export class Replies {
   }
 
   /**
-   * Sends an error reply. With ErrSessionEnded, adds the time on the cluster's lease clock, which the client needs for a new
-   * session. For a forwarded request, pass the leader's time in `facts.leaseMs`.
+   * Sends an error reply. After ErrSessionEnded, the client needs a start time for its next session. So that reply includes
+   * the cluster's time (the lease clock). If the error came from the leader, pass the leader's time in `facts.leaseMs`.
    */
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);

@@ -21,7 +21,10 @@ export interface RequestSeries {
   readonly kind: string;
   readonly isWrite: boolean;
   readonly durations: Histogram;
-  /** Requests with the same arrival time are measured as one group. This is the newest group; `turnEnded` clears it. */
+  /**
+   * Requests that arrive together and are answered in the same event loop turn have the same latency, and form a group. This
+   * is the group of the last answered request. Undefined between turns.
+   */
   group: RequestGroup | undefined;
 }
 
@@ -37,13 +40,13 @@ export interface RequestGroup {
   /** When the requests arrived, in monotonic ms. */
   arrivedMs: number;
   count: number;
-  /** The address of the client that sent the group's first request. */
+  /** The requests of this group can come from several clients. This is the address of the first one. */
   remote: string;
 }
 
 export interface RequestMeterOptions {
   readonly clock: Clock;
-  /** Schedules a call of `turnEnded` for the end of this event loop turn. */
+  /** Called at the first request of an event loop turn. The owner must call `turnEnded` when that turn ends. */
   readonly schedule: () => void;
   /** Called after replying to a group of requests with the same latency. Do not keep `group`: the object is reused. */
   readonly measured: (group: Readonly<RequestGroup>, nowMs: number) => void;
@@ -65,7 +68,10 @@ export class RequestMeter {
   readonly #options: RequestMeterOptions;
   /** When the first request of this event loop turn arrived, in monotonic ms. Undefined if none has arrived yet. */
   #arrivedMs: number | undefined;
-  /** The first `#groupCount` groups describe the requests answered in this event loop turn. The others wait for reuse. */
+  /**
+   * The requests that were answered in this turn of the event loop, in groups. Only the first `#groupCount` elements are
+   * valid. The rest are old objects, which are reused to avoid allocations.
+   */
   readonly #groups: RequestGroup[] = [];
   #groupCount = 0;
 

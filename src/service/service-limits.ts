@@ -32,13 +32,13 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * When this node sends snapshots at its rate limit, requests for further pieces wait in a queue. If this many are waiting, a
- * client's request gets ErrBusy. The queue can be short, because only a few clients can fetch snapshots at once.
+ * A snapshot is fetched in pieces, at a limited rate, so a request for a piece may have to wait. If this many requests
+ * already wait, a client gets ErrBusy. A low number is enough, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
- * When snapshot transfers are throttled, a peer with more than this many pending requests gets ErrBusy instead of being
- * queued. Real members never send that many. The limit protects against a process that only pretends to be a member.
+ * A peer's request for a piece of a snapshot may have to wait for the rate limit. If the connection has more than this many
+ * unanswered requests, the peer gets ErrBusy instead. Only a process that pretends to be a member sends so many.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
@@ -60,9 +60,10 @@ export const unansweredReadsMax = 1_024;
 export const readTurnMs = 4;
 
 /**
- * The time limit for building one page of a range read, in ms. In each turn of the event loop, the service also starts new
- * pages only for this long. The last page may start just before that time ends, so range reads take at most about twice this
- * time per turn.
+ * Range reads are answered in pages. This time, in ms, limits two things:
+ * - how long the service works on one page
+ * - how long it keeps starting new pages in one turn of the event loop
+ * So range reads take at most about twice this time per turn.
  */
 export const pageMs = 1;
 /**

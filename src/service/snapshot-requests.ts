@@ -42,12 +42,12 @@ interface Reading {
   connection: ReplyTo["connection"];
   /** The time at which `connection` was lost, in ms of the monotonic clock. Undefined while it is open. */
   lostAtMs: number | undefined;
-  /** Bytes of rows that were read so far. */
+  /** The progress of this transfer: how many bytes of the snapshot this node has read for sending. */
   sentBytes: number;
   readAtMs: number;
   /**
-   * `number` is the serial number of the last snapshot piece that was sent, or -1 before the first. `piece` keeps that
-   * piece, because the receiver may ask for it again.
+   * A snapshot is sent in pieces, numbered from 0. These two fields hold the last piece that was sent, because the receiver
+   * may ask for it again. Before the first piece, `number` is -1.
    */
   number: number;
   piece: SnapshotPiece | undefined;
@@ -55,8 +55,8 @@ interface Reading {
 }
 
 /**
- * A pending request to open a snapshot. It waits until the store has synced the changes of all log entries up to `index` to
- * disk.
+ * A waiting request to open a snapshot. The snapshot must include the log entries up to `index`, but it reads only the
+ * store's files. So the request waits until the store has flushed those entries.
  */
 interface Opening {
   readonly replyTo: ReplyTo;
@@ -86,7 +86,7 @@ export class SnapshotRequests {
   readonly #readings = new Map<number, Reading>();
   #openings: Opening[] = [];
   #tokens = 0;
-  /** The rate limiter shared by all snapshot transfers: the earliest time for reading the next piece, in monotonic ms. */
+  /** No transfer may read another snapshot piece before this time (monotonic clock, in ms). This limits their total rate. */
   #freeAtMs = 0;
   readonly #timers = new Set<Timer>();
 
@@ -95,10 +95,11 @@ export class SnapshotRequests {
   }
 
   /**
-   * The index of the oldest snapshot that a member is fetching, or Infinity if there is none. Compaction must keep the log
-   * entries after this index, because that member needs them next.
+   * A member that fetches a snapshot will need the log entries after it, so log compaction must keep them. Returns the log
+   * index of the oldest such snapshot, or Infinity if there is none.
    *
-   * Ignores a member that is so slow that the log has grown much larger than the snapshot (see `heldLogBytesMin`).
+   * A slow member must not make the log grow forever. So its snapshot is ignored once the log is too large (see
+   * `heldLogBytesMin`).
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -142,10 +143,10 @@ export class SnapshotRequests {
   }
 
   /**
-   * Called when a connection has ended. Drops the connection's requests that wait for a new snapshot.
+   * Called when a connection has ended. Drops its requests that wait for a new snapshot.
    *
-   * `isInOrder` is true if the reader has closed the connection normally. Then the reader's snapshots are closed. Otherwise
-   * they stay open for a few seconds, so that the reader can reconnect and continue.
+   * After a normal close (`isInOrder`), also closes the snapshots that were being downloaded on it. If the connection broke,
+   * they stay open for a few seconds, so that the other side can reconnect and continue the download.
    */
   left(connection: ReplyTo["connection"], isInOrder: boolean): void {
     this.#openings = this.#openings.filter(({ replyTo }) => replyTo.connection !== connection);
@@ -156,7 +157,10 @@ export class SnapshotRequests {
     }
   }
 
-  /** Called periodically. Closes abandoned snapshots, and retries the snapshot requests that wait for a store flush. */
+  /**
+   * Called periodically. Closes the snapshots that nobody downloads any more. A request for a fresh snapshot waits for a
+   * flush of the store: this method answers it when the flush is done or the time is up.
+   */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     for (const [token, reading] of this.#readings) {
@@ -204,8 +208,8 @@ export class SnapshotRequests {
   /**
    * Tries to answer a request to open a snapshot. Returns whether it sent a reply.
    *
-   * If the store has not flushed all log entries up to `index`, this method asks for that flush, and the request waits. If
-   * the flush is not done by `deadlineMs`, the request gets ErrBusy.
+   * The snapshot must include the log entries up to `index`, but it can contain only flushed data. So this method may have
+   * to ask for a flush, and let the request wait. If the flush is not done by `deadlineMs`, the request gets ErrBusy.
    */
   #settle({ replyTo, index, deadlineMs }: Opening, nowMs: number): boolean {
     const { store, driver, replies, level } = this.#options;
@@ -217,7 +221,7 @@ export class SnapshotRequests {
     }
     // Include old versions of keys only for a member, which must serve reads at past revisions. Backups omit them.
     const withHistory = peerOf(replyTo) !== undefined && level() >= historyLevel;
-    // A client must not get the secrets that sign login tokens. With them it could log in as any user.
+    // For a client, stop the scan before the secrets that sign login tokens. They would let the client log in as any user.
     const limit = peerOf(replyTo) === undefined ? signingKeysKey : localPrefix;
     const scan = store.scanDurable({ limit, withHistory });
     const token = ++this.#tokens;
@@ -287,7 +291,7 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * While a member fetches a snapshot, this node keeps the log entries after that snapshot. It keeps them only while the log
- * is smaller than `heldLogBytesMin + 2 * (the snapshot's size)`, in bytes.
+ * A member that fetches a snapshot will next need the log entries after it, so this node keeps them. But a slow member must
+ * not fill the disk. The entries may be dropped once the log reaches this many bytes plus twice the snapshot's size.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

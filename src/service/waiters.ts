@@ -11,7 +11,7 @@ export interface Waiter<Reply> extends EntryId {
   /** The id of the user who sent the command. A retry gets the command's result only if it comes from the same user. */
   readonly principal: number;
   readonly session: SessionStamp | undefined;
-  /** The next waiter for the same entry. There is one if the client has sent the same command again. */
+  /** A client may resend a command, so several requests can wait for one log entry. This field links them in a list. */
   next: Waiter<Reply> | undefined;
 }
 
@@ -23,11 +23,11 @@ export interface Waiter<Reply> extends EntryId {
  * instead of appending the command again.
  */
 export class Waiters<Reply> {
-  /** The first waiter of each pending log entry, sorted by log index. */
+  /** One waiting request for each pending log entry, sorted by log index. Its retries are linked through `Waiter.next`. */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * For each session name, the first waiter of each pending command, sorted by sequence number. `join` searches here to
-   * recognize a retry. An empty array stays for reuse until `takeExpired` removes it.
+   * Lets `join` find the original request when a client retries a command. Maps a session's name to its original requests,
+   * sorted by sequence number. An empty array stays for reuse until `takeExpired` removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
@@ -73,8 +73,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes and returns the linked list of waiters for the log index `index`. The caller must compare their `term` with the
-   * applied entry's, because a new leader may have replaced the entry. Requires calls in log order.
+   * Removes the requests that wait for the log entry at `index`, and returns them as a linked list. Call this in log order.
+   * A new leader may have replaced the entry, so the caller must compare each waiter's `term` with the applied entry's term.
    */
   take(index: number): Waiter<Reply> | undefined {
     const waiter = this.#byIndex.first;
@@ -96,8 +96,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes the waiters whose deadline has passed, and returns their `reply` objects. The first waiter of each log entry is
-   * an exception: it loses its `reply` but stays. If the client retries, `join` needs that waiter to find the entry.
+   * Removes and returns the `reply` objects of all requests that have timed out. The waiter of a retry is removed, too. The
+   * waiter of an original request stays, so that a later retry can still find the command's log entry.
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];

@@ -19,7 +19,10 @@ export class LeaseState {
   sentMs: number;
   /** Whether a renewal waits for its answer. */
   isRenewing = false;
-  /** Set only for a lock's lease. `Lease.revoke` calls this function, which revokes the lease and deletes the lock's key. */
+  /**
+   * Releases the lock that uses this lease: deletes the lock's key and revokes the lease. `Lease.revoke` calls it. Undefined
+   * if the lease does not belong to a lock.
+   */
   release: ((options: CallOptions) => Promise<void>) | undefined;
   readonly #clock: Clock;
   readonly #lost = new AbortController();
@@ -57,7 +60,7 @@ export class LeaseState {
     return this.sentMs + this.ttlMs * trustedShare - this.#clock.monotonicMs();
   }
 
-  /** Starts the expiry timer. If the lease has been renewed when it fires, the timer restarts for the remaining time. */
+  /** Sets a timer for the end of the lease. If a renewal has moved the end in the meantime, the timer starts again. */
   #awaitEnd(): void {
     this.#timer = this.#clock.after(Math.max(1, this.#leftMs()), () => {
       if (!this.lost.aborted) this.#awaitEnd();

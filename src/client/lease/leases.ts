@@ -95,7 +95,7 @@ function readLeases(payload: ByteReader) {
   return { revision: 0, rows: leases, count: leases.length, next: next && copyBytes(next) };
 }
 
-/** Returns a random lease id: the FNV-1a hash of `newName()`. The simulator replaces `newName` to get repeatable ids. */
+/** Returns a new lease id: the FNV-1a hash of a random name. Simulations replace `newName` to get repeatable ids. */
 export function newLeaseId({ newName }: ClientCore): string {
   let hash = 0xcbf29ce484222325n;
   for (const character of newName())

@@ -8,16 +8,19 @@ import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
 /**
- * If granting a lease takes more than this fraction of its time to live, too little time is left to renew it. The client
- * then revokes the lease and requests a new one.
+ * The client counts a lease's time to live from the moment it requests the lease. If the answer takes more than this
+ * fraction of that time, a renewal could come too late. The client then revokes the lease and requests a new one.
  */
 const grantShareMax = 0.7;
 /**
- * If granting a lease takes too long (see `grantShareMax`), the client tries again, up to this many attempts in all. One
- * slow attempt may be due to an election. Several mean that the time to live is too short.
+ * If the servers grant a lease so slowly that little time is left to renew it, the client requests a new one. It gives up
+ * after this many slow grants. An election can explain one slow grant, but several mean that the time to live is too short.
  */
 const slowGrantsMax = 3;
-/** Before a failed `lease()` or `lock()` call rejects, it waits at most this many ms for its lease to be revoked. */
+/**
+ * A failed `lease()` or `lock()` call may have created a lease. The call then revokes it, and waits at most this many ms
+ * for the answer before it rejects.
+ */
 const abandonMsMax = 500;
 
 export interface OwnLease {
@@ -37,7 +40,7 @@ export class OwnLeases {
     this.#renewals = new Renewals(core);
   }
 
-  /** Makes a lease and begins to renew it. `grant` sends the write that grants the lease with the given id. */
+  /** Creates a lease and keeps renewing it. `grant` gets a new id, and must create that lease on the servers. */
   async begin<Result>(
     options: LeaseOptions,
     grant: (id: string, options: CallOptions) => Promise<Result>,
@@ -68,8 +71,9 @@ export class OwnLeases {
   }
 
   /**
-   * Waits up to `abandonMsMax` while a failed call revokes its lease. Without the wait, the program could close the client
-   * at once, and so cancel the revocation. Ignores errors, because the lease expires anyway.
+   * A failed call revokes the lease that it has created. This method waits up to `abandonMsMax` for that revocation. If the
+   * call rejected at once, the program might close the client, which would cancel the revocation.
+   * A failed revocation is ignored, because the lease expires anyway.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

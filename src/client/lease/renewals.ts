@@ -39,8 +39,8 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // The first renewal is due `periodMs` after the client requested the lease. If the reply was slow, that time may have
-    // passed. Wait at least `periodMs / 8`, so that one request can renew several late leases.
+    // Renew the lease `periodMs` after it was requested. If the server answered slowly, the renewal may be due already.
+    // Still wait `periodMs / 8`: more new leases may arrive meanwhile, and one request can renew them all.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }
@@ -83,7 +83,7 @@ export class Renewals {
         else lease.end("LeaseLost", "it was revoked or has expired");
       }
     } catch (error) {
-      // Ignore a KVError: the next interval retries. If all renewals fail, `LeaseState` marks the lease as lost.
+      // The timer retries a failed renewal. If none succeeds within the time to live, `LeaseState` marks the lease as lost.
       if (!(error instanceof KVError)) throw error;
     } finally {
       for (const lease of leases) lease.isRenewing = false;
@@ -94,7 +94,7 @@ export class Renewals {
 /**
  * Renews the leases `ids` in one request. Returns the time to live of each lease, or 0 if the lease no longer exists.
  * `sentMs` is the time at which the client sent the successful attempt.
- * Applying a renewal twice is harmless, so the request does not need the protection of `WriteQueue`.
+ * Other writes use `WriteQueue`, so that a retry is not applied twice. This one does not: renewing twice is harmless.
  */
 export async function renew(
   core: ClientCore,

@@ -48,7 +48,7 @@ export class Acquisition {
   readonly #deadlineMs: number;
   /** The name of the call in error messages. */
   readonly #name: string;
-  /** True once the call has found the lock taken. From then on it retries after temporary errors, until `waitMs` is over. */
+  /** True once the call has seen that someone else holds the lock. It then retries temporary errors until `waitMs` ends. */
   #isWaiting = false;
 
   constructor(
@@ -70,7 +70,10 @@ export class Acquisition {
     this.#name = `acquire ${JSON.stringify(fromUtf8(queue.name))}`;
   }
 
-  /** Acquires the lock. If this waiter's lease or key is lost meanwhile, it starts again at the back of the lock's queue. */
+  /**
+   * Waits in the lock's queue until the client holds the lock. If the client loses its lease or its key in the queue, it
+   * joins the queue again at the back.
+   */
   async run(value: Bytes): Promise<Lock> {
     for (;;) {
       const lock = await this.#tryOnce(value);
@@ -94,9 +97,11 @@ export class Acquisition {
   }
 
   /**
-   * Joins the lock's queue: one transaction grants a lease and creates this waiter's key. `isAlone` says that the queue was
-   * empty. The transaction does not list the other waiters. Servers keep only small results, so a retry could not get a long
-   * list again.
+   * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` is true, the
+   * queue was empty before.
+   *
+   * The transaction does not list the other waiters. Servers keep only small results for retries, so a long list could be
+   * lost.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -109,8 +114,8 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // True if the lock's queue was empty before this client joined it. If the transaction's result is lost, this stays
-      // false. That is safe, because `#tryOnce` then reads the queue to see who is first.
+      // Becomes true if no other client held the lock or waited for it. After a retry, the servers may no longer have the
+      // result, and this stays false. That is safe: the client then reads the lock's queue to see whether it is first.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -143,8 +148,8 @@ export class Acquisition {
       const at = records.findIndex(({ created }) => created === fence);
       if (at <= 0) return at === 0 ? revision : undefined;
       this.#isWaiting = true;
-      // Wait until the key just before this client's key is deleted. Its owner may only have stopped waiting, while another
-      // client still holds the lock. So the loop then reads the queue again.
+      // Wait until the client just ahead leaves the queue. That client may have given up without ever holding the lock. So
+      // the lock may still be taken, and the loop must read the queue again.
       await this.#step(lease.lost, ({ signal }) =>
         this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
       );
@@ -153,11 +158,11 @@ export class Acquisition {
   }
 
   /**
-   * Runs `request` and returns its result. Returns undefined if the lease is lost during the request. Throws if the request
-   * fails or the user aborts.
-   *
-   * While this client waits for another holder of the lock, a temporary error also gives undefined. If `waitMs` runs out
-   * during the request, this call returns undefined, and the next call throws.
+   * Runs `request` and returns its result. Returns undefined if one of these interrupts the request:
+   * - The lease is lost.
+   * - A temporary error occurs while this client waits in the lock's queue.
+   * - `waitMs` runs out while this client waits in the queue. The next call then throws.
+   * Throws after any other error, or if the user aborts.
    */
   async #step<T>(
     lost: AbortSignal | undefined,
@@ -204,8 +209,8 @@ export class Acquisition {
         state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
       } catch (error) {
         if (!(error instanceof KVError)) throw error;
-        // After a permanent error, stop watching the lock's key, but keep the lock. If the lock's lease ends, the client
-        // still notices that when it tries to renew the lease.
+        // Retrying cannot help, so stop watching the key. The client still holds the lock. If the lock's lease ends, the
+        // next renewal detects that.
         if (!isTemporary(error)) return;
       }
     }

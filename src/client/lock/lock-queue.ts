@@ -37,8 +37,8 @@ export class LockQueue {
   }
 
   /**
-   * Whether a key under `prefix` is an entry of this lock's queue, judged by its name alone. The prefix is not enough:
-   * the keys of a lock "a/b" also begin with the prefix of the lock "a".
+   * Whether `key`, which must begin with `prefix`, has the form of this lock's keys: the prefix, then a lease id. Other keys
+   * can have the same prefix. For example, the keys of the lock "a/b" begin with "a/", the prefix of the lock "a".
    */
   has(key: Bytes): boolean {
     return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
@@ -64,8 +64,8 @@ export class LockQueue {
   }
 
   /**
-   * Yields the record of the lock's holder now, and again after each change. Yields undefined when the lock is free. If
-   * compaction removes changes before this method has read them, it continues with the current holder.
+   * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. A slow reader
+   * can miss changes, because the servers discard old history. That reader gets the current holder next.
    */
   async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     let told: { readonly first: ScannedRecord | undefined } | undefined;

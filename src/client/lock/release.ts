@@ -5,8 +5,10 @@ import { deleteOf, readRevision, transactionOf } from "../compound-writes.ts";
 import { hasCode } from "../kv-error.ts";
 
 /**
- * Releases a lock: revokes the lease and deletes the holder's key. Revoking alone is not enough, because a put may have
- * detached the key from the lease. Succeeds if the lock is already gone.
+ * Releases a lock. Succeeds if the lock is already gone.
+ *
+ * Revoking the lease normally deletes the holder's key. But a put may have detached the key from the lease, so this function
+ * also deletes the key explicitly.
  */
 export async function release(
   send: SendChange,
@@ -24,7 +26,7 @@ export async function release(
   try {
     await run(revocation, deletion);
   } catch (error) {
-    // If the lease has very many keys, both operations together exceed a transaction's limits. Send them separately.
+    // Revoking a lease with very many keys can use up a transaction's limits. Then delete the lock's key separately.
     if (!hasCode(error, "ErrTooMuch")) throw error;
     await run(revocation);
     await run(deletion);

@@ -1,7 +1,10 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../key-turns.ts";
 
-/** Acquiring a lock normally creates a new key. After this many uses of the same lock, a client reuses its old keys. */
+/**
+ * Each use of a lock creates and deletes a key, and many deleted keys make the lock slow. So after this many uses of one
+ * lock, the client reuses its old keys.
+ */
 const newKeysMax = 8;
 /**
  * To limit memory, `SpareKeys` tracks only the `locksMax` most recently used locks, with up to `keysPerLockMax` keys each.
@@ -24,8 +27,8 @@ export class SpareKeys {
   }
 
   /**
-   * Offers `key`, a former entry in the queue of the lock `name`, for reuse. Call this once for each use of the lock. The
-   * servers must have confirmed that the key's lease has ended.
+   * Call this once after each use of the lock `name`. If the client uses that lock often, the pool keeps `key` for a later
+   * use. The servers must already have confirmed that the key's lease has ended.
    */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];

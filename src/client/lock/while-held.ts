@@ -12,23 +12,25 @@ import { hasCode, KVError } from "../kv-error.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * A `whileHeld` write runs these operations if the lock is lost. They fail on purpose: granting one lease twice gives the
- * status `ErrLeaseExists`. A retried write may receive only the status. So with an empty `else` branch, the client could see
- * OK and think that the write was applied.
+ * If the lock is lost, a `whileHeld` write must fail. So its `else` branch grants the same lease twice, which gives the
+ * status `ErrLeaseExists`.
+ *
+ * An empty branch would give OK. After a retry the client may get only the status, and would think that the write was
+ * applied.
  */
 const failure = [grant, grant];
 
 /**
- * Wraps `send` to support the option `whileHeld`. The servers check the lock atomically with the write, so the check is
- * safe even if this process is suspended or its clock is wrong.
+ * Adds the option `whileHeld` to `send`: a write with this option is applied only if the given lock is still held. The
+ * servers check the lock and write in one transaction. So this is safe even if this process pauses or its clock is wrong.
  */
 export function withLockCondition(send: SendChange): SendChange {
   const sendWhileHeld: SendChange = async (name, change, read, options) => {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      // An outer transaction checks the lock, and contains the caller's transaction. Skip two bytes to reach the caller's
-      // result: the outer transaction's `isTrue`, and the inner transaction's status.
+      // The caller's transaction ran inside an outer transaction that checks the lock. So the result begins with two extra
+      // bytes: the outcome of that check, and the status of the inner transaction. `read` does not expect them.
       payload.pass(2);
       return read(payload, head);
     };
@@ -45,8 +47,8 @@ export function withLockCondition(send: SendChange): SendChange {
 }
 
 /**
- * Wraps `transaction` so that it runs only while `lock` is held. The lock is held as long as its key exists. So the wrapper
- * checks that this key's `created` revision still equals `lock.fence`.
+ * Wraps `transaction` so that it runs only while `lock` is held. A lock is held as long as its key exists, and `lock.fence`
+ * is the revision that created this key. So the wrapper checks that the key's `created` is still `lock.fence`.
  */
 function ifHeld(lock: HeldLock, transaction: Transaction): Transaction {
   if (!Number.isSafeInteger(lock?.fence) || lock.fence < 1)

@@ -51,8 +51,8 @@ export class Roles {
   }
 
   /**
-   * Revokes a permission that was granted for exactly these keys; overlapping permissions are kept. Takes effect before the
-   * promise resolves, except for stale reads from a lagging server.
+   * Revokes the permission that was granted for exactly these keys. Other permissions stay, even if they overlap it.
+   * The change is in effect when the promise resolves. But a server that lags behind may still allow stale reads.
    */
   revoke(role: string, access: Access, keys: PermittedKeys, options: CallOptions = {}): Promise<void> {
     return this.#change("revoke", role, access, keys, options);

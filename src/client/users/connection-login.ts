@@ -23,14 +23,21 @@ export class ConnectionLogin implements CallGate {
   readonly #end: ClientEnd;
   readonly #credentials: Credentials;
   readonly #clock: Clock;
-  /** The handshake reply of the logged-in connection. If `#end.helloReply` differs, the client must log in again. */
+  /**
+   * Identifies the connection on which the client has logged in. Each connection has its own `HelloReply` object.
+   * So a different object means that the client has reconnected, and must log in again.
+   */
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
-  /** If authentication was disabled at the last login, this is the time of that login. Otherwise it is Infinity. */
+  /**
+   * If the server had authentication turned off at the last login, the client is anonymous. This is then the time of that
+   * login (monotonic clock, in ms). Otherwise Infinity.
+   */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * Remembers the calls that were resent after `ErrUnauthenticated`, to avoid endless retries. A later call may reuse the
-   * same `PendingCall` object, so the map also stores the start time (`startedAt`) of the resent call.
+   * After `ErrUnauthenticated`, the client logs in again and resends the call. This map records such calls, to avoid endless
+   * resends. The client uses one `PendingCall` object for several attempts. So the map's value is the call's `startedAt`,
+   * which identifies the attempt.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -43,8 +50,8 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // An administrator may have enabled authentication since the last anonymous login. Most requests then fail with
-    // `ErrUnauthenticated`, and the client logs in again. A `users` request does not fail in this way, so log in first.
+    // If authentication was off at the last login, it may be on by now. Most requests find that out, because they fail with
+    // `ErrUnauthenticated`. The request that lists users also works anonymously, so log in again before sending it.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -61,9 +68,9 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // The node refused the call with `ErrUnauthenticated`. If the last login was as a user, resend the call only once. If it
-    // was anonymous, the node may not have known yet that authentication is enabled. Then resend until the attempt times
-    // out, and the client tries another node.
+    // The server demands a login, so log in again and resend the call. If the last login was as a user, do this only once.
+    // An anonymous login can succeed on a server that does not know yet that authentication is enabled. After such a login,
+    // keep resending until this attempt times out. The client then tries another server.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
@@ -88,14 +95,14 @@ export class ConnectionLogin implements CallGate {
     const code = reply.kind === "answer" ? reply.status : reply.code;
     const grant = reply.kind === "answer" && reply.status === "OK" ? reply.payload : undefined;
     if (grant !== undefined) this.#credentials.granted(grant, nowMs);
-    // `NoKeyValue` counts as success: it comes from a server older than 0.5.0, which has no authentication.
+    // A server older than 0.5.0 has no authentication, and answers a login with `NoKeyValue`. Treat that as success.
     if (code === "OK" || code === "NoKeyValue") {
       this.#loggedIn = connection;
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // The reply to the login is not valid. Return a failure instead of this reply: the result goes to all calls that wait
-    // for the login, and they would read the reply as their own.
+    // The reply is malformed, or has a status that makes no sense for a login. Do not return it: each call that waits for
+    // this login would take it as its own reply.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -43,8 +43,8 @@ export function readUsers(core: ClientCore, name: string, options: CallOptions):
 }
 
 /**
- * Fetches the users and roles, and returns the item that `pick` selects. Some callers may see only a part of the list. If
- * `pick` finds nothing in such a partial list, the item may still exist, so the call rejects with a KVError.
+ * Fetches the users and roles, and returns the item that `pick` selects. A client without the admin role may get only a part
+ * of the list. If the item is not in that part, rejects with a KVError, because the item may exist but be hidden.
  */
 export async function pickFromUsers<T>(
   core: ClientCore,
@@ -58,7 +58,7 @@ export async function pickFromUsers<T>(
   return found;
 }
 
-/** Throws a KVError unless the caller may see all users and roles. */
+/** The servers omit the users and roles that the caller may not see. Throws a KVError if `list` is such a partial list. */
 export function checkComplete(list: UserList, name: string): UserList {
   if (list.isComplete) return list;
   if (list.user === undefined)

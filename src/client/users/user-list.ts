@@ -8,7 +8,7 @@ import { printable } from "../../rpc/printable.ts";
 export interface User {
   readonly name: string;
   readonly roles: readonly string[];
-  /** A user without a password can log in only with a certificate. */
+  /** True if the user has a password. Otherwise the user needs a certificate to log in. */
   readonly hasPassword: boolean;
 }
 
@@ -30,14 +30,15 @@ export interface AuthStatus {
   /** The user name under which this client is logged in. */
   readonly user: string | undefined;
   /**
-   * False if the server has none of the settings `clusterKey`, `peerTls` and `tls`. An attacker can then claim to be a
-   * member, and needs no login. If authentication is enabled, only administrators get this field; others get undefined.
+   * True if the server keeps out strangers who claim to be cluster members. This needs the setting `clusterKey`, `peerTls`
+   * or `tls`. If false, an attacker can bypass the login by connecting as a member. While authentication is enabled, only
+   * administrators get this field; others get undefined.
    */
   readonly checksPeers: boolean | undefined;
 }
 
 export interface UserList extends AuthStatus {
-  /** Whether `users` and `roles` are complete. If false, they contain only the logged-in user and that user's roles. */
+  /** True if this list has all users and roles of the cluster. False if it has only the logged-in user and their roles. */
   readonly isComplete: boolean;
   readonly users: readonly User[];
   readonly roles: readonly Role[];

@@ -38,19 +38,22 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
   /**
-   * New watches that cannot start until the client knows the cluster's current revision. The map's key is their timeout in
-   * ms. Watches with the same timeout share one request for the revision.
+   * A watch without a start revision waits here until the client asks the leader for the current revision. The map groups
+   * these watches by their timeout in ms. The client sends one request for each group.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
-  /** The watches that have reported a server failure to `onDelay`. When a server works, they call `onDelay(undefined)`. */
+  /**
+   * The watches that are interrupted by a server failure, and have told the program so through its `onDelay` callback. When
+   * a server works again, each one calls `onDelay(undefined)` to report that the delay is over.
+   */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
   #server = "";
   /** The timer that reconnects after a failure. */
   #pause: Timer | undefined;
   /**
-   * The servers that have failed in this round of reconnecting, by address. The value is true if the server failed
-   * because it belongs to a different cluster.
+   * After a failure, the client tries each server once. This map holds the addresses that have failed so far.
+   * The value is true if that server belongs to a different cluster.
    */
   readonly #failed = new Map<string, boolean>();
   #lastFailure: string | undefined;
@@ -109,7 +112,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     if (notice.type === "progress") return this.#watches.get(notice.id)?.takeProgress();
     if (notice.type === "end") {
       const { retryable, code, text, oldestRevision } = notice.failure;
-      // If the login has expired, reconnect, which logs in again. If the new login is refused, `denied` ends the watches.
+      // The server ends a watch when the login expires. The client then reconnects and logs in again.
+      // If the server refuses that login, the method `denied` ends all watches.
       const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
       if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`, false);
       return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));
@@ -154,7 +158,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
   }
 
-  /** Calls the watch's `onDelay` callback asynchronously, because the callback may throw or close the client. */
+  /** Calls `onDelay` later. It is application code: it could throw, or close the client in the middle of an operation. */
   #tellDelay(watch: OpenWatch, reason: string | undefined): void {
     const { onDelay } = watch.options;
     if (onDelay !== undefined) this.#core.env.clock.soon(() => watch.isEnded || onDelay(reason));
@@ -173,7 +177,10 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#core.env.clock.soon(() => void this.#askForPresent(watches, timeoutMs));
   }
 
-  /** Implements `failFast`: sends a test request. If no server listens and the watch has not started, fails the watch. */
+  /**
+   * With the option `failFast`, a new watch must fail instead of waiting when no server listens. This method sends a test
+   * request to find that out. It does not end a watch that has started in the meantime.
+   */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {
       if (hasCode(error, "Unreachable") && this.#starting.has(watch)) watch.finish(error);
@@ -218,7 +225,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     for (const watch of this.#watches.values()) watch.reopen();
   }
 
-  /** Returns the next server to try: one that is not in `#failed`. Prefers the leader, which gets new events first. */
+  /** Returns a server that has not failed in this round of reconnecting. Prefers the leader, which gets new events first. */
   #untried(): Address | undefined {
     const { current, ends } = this.#core.search;
     return [current, ...ends].find(({ address }) => !this.#failed.has(formatAddress(address)))?.address;

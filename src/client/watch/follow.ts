@@ -23,7 +23,7 @@ interface Reader {
   watch(options: WatchOptions): Watch;
 }
 
-/** While `follow` scans the existing keys, it yields an update whenever it has collected this many keys or bytes. */
+/** `follow` first delivers the existing keys, in batches. A batch ends when it reaches this many keys or bytes. */
 const initialKeysMax = 1000;
 const initialBytes = 1024 * 1024;
 

@@ -7,8 +7,8 @@ import type { WatchOptions } from "./watch-options.ts";
 /** A stream of changes to the watched keys. Read it with one `for await` loop. Leaving the loop closes the watch. */
 export interface Watch extends AsyncIterable<WatchUpdate> {
   /**
-   * Resolves once a server has accepted the watch, with the revision after which changes are delivered. Rejects if the
-   * watch ends before it is accepted. Awaiting this promise is optional.
+   * Resolves with a revision when a server accepts the watch. The watch delivers the changes after that revision. Rejects if
+   * the watch ends before a server accepts it. You do not have to await this promise.
    */
   readonly started: Promise<number>;
   /**
@@ -33,8 +33,8 @@ export interface WatchOwner {
 type Next = IteratorResult<WatchUpdate, undefined>;
 
 /**
- * The client's state of one watch: the revision reached so far, and a buffer of unread updates. The watch requests more
- * events only when the buffer is empty. So the buffer holds at most one page, or one revision that spans several pages.
+ * The client's side of one watch. It buffers updates until the application reads them, and asks the server for more only
+ * when the buffer is empty. So it holds at most one page (batch) of events, or one revision that needs several pages.
  */
 export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly id: number;
@@ -43,7 +43,8 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   readonly #selection: Selection;
   readonly #started = newPromise<number>();
   /**
-   * The first revision to deliver. Without the option `from`, it is 0 until the leader has reported the current revision.
+   * The first revision whose events the watch delivers. 0 means "not known yet": if the program gave no `from` option, the
+   * client must first ask the leader for the current revision.
    */
   from = 0;
   /** All events up to this revision have arrived. */
@@ -53,8 +54,8 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
   #updates: WatchUpdate[] = [];
   #at = 0;
   /**
-   * The state of the watch on the current connection. The server pauses after each page of events, until it gets
-   * `resume`.
+   * The state of the watch on the current connection. "paused" means that the server has sent a batch of events, and sends
+   * no more until the client asks with `resume`.
    */
   #state: "unopened" | "open" | "paused" = "unopened";
   #isProgressAsked = false;
@@ -114,7 +115,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
 
   // ---- called by ClientWatches ----
 
-  /** Opens the watch on a new connection, at the first revision that has not arrived completely. */
+  /** Continues the watch on a new connection. If a revision has arrived only in part, it is dropped and fetched again. */
   reopen(): void {
     this.#state = "unopened";
     this.#part = [];
@@ -129,7 +130,8 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
       else for (const event of update.events) this.#part.push(event);
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
-    // After a reconnect to a lagging server, `upTo` may be lower than before. Never report progress backwards.
+    // The server has sent all events up to the revision `upTo`. Report this as progress only if the watch has not reached
+    // that revision yet. After a reconnect, the new server may be behind the old one.
     const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
     if (updates.length > 0) this.#state = "paused";
@@ -143,7 +145,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     this.#deliver();
   }
 
-  /** Ends the watch. Its iterator still yields the buffered updates, and then throws `error` unless that is undefined. */
+  /** Ends the watch. The program can still read the buffered updates. After them, the iterator throws `error`, if given. */
   finish(error: unknown): void {
     if (this.#end !== undefined) return;
     this.#end = { error };

@@ -10,18 +10,21 @@ import { type Failure, isDenial, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
-/** The interval between health checks, in ms. In each check, the client asks the watch server how old its data is. */
+/** At this interval, in ms, the client checks the server that runs its watches: it asks how old the server's data is. */
 const checkEveryMs = 500;
 /**
- * If a server fails this many health checks in a row, the watches move to another server. The limit is not a timeout,
- * because a timeout would also run out while the client's own process is suspended.
+ * If a server fails this many health checks in a row, the watches move to another server. The client counts checks instead
+ * of measuring time. Otherwise it would blame a healthy server after its own process was suspended.
  */
 const badChecksMax = 3;
-/** If a server's data is more than this many ms out of date, the server is unhealthy: it has no leader, or is far behind. */
+/**
+ * A server reports how far its data may be out of date. Above this many ms, the client treats the server as unhealthy: the
+ * server has no leader, or is far behind.
+ */
 const ageMsMax = 1_000;
 /** The timeout of a request, in ms. It is long, because on a slow network a large watch event can delay the reply. */
 const requestMs = 120_000;
-/** The maximum number of requests in flight. Further watch commands (`WatchOrder`) are queued and sent in batches. */
+/** At most this many requests may wait for a reply. Further commands, such as "open a watch", are sent later in batches. */
 const requestsMax = 4;
 /** Watch commands are batched into one request until it reaches this many bytes. */
 const requestBytes = 64 * 1024;
@@ -60,7 +63,7 @@ export class WatchConnection {
   #isSendScheduled = false;
   #timer: Timer | undefined;
   #badChecks = 0;
-  /** Whether the server's last answer reported that its data is at most `ageMsMax` out of date. */
+  /** Each answer of the server says how stale its data may be. True if the last answer said `ageMsMax` or less. */
   #isFresh = false;
 
   constructor(core: ClientCore, address: Address, owner: WatchConnectionOwner) {
@@ -89,7 +92,7 @@ export class WatchConnection {
     });
   }
 
-  /** Passes the newest member list from this server to the client. A new list can also arrive between replies. */
+  /** The server may send a new list of members at any time. If one has arrived, updates the client's list of servers. */
   learnMembers(): void {
     this.#core.search.heard(this.#end);
   }

@@ -49,15 +49,18 @@ export interface WatchUpdate {
 }
 
 /**
- * One page of watch events, grouped by revision. All revisions up to `upTo` are complete. An update with a higher
- * revision is partial: its remaining events follow on later pages.
+ * One batch of watch events, with one update per revision. The server has now sent all events up to revision `upTo`. A large
+ * revision can span several pages: if an update's revision is above `upTo`, more of its events may follow.
  */
 export interface UpdatePage {
   readonly updates: readonly WatchUpdate[];
   readonly upTo: number;
 }
 
-/** Decodes a page of events. Copies keys and values that would keep a much larger buffer in memory. Throws DecodeError. */
+/**
+ * Decodes a page of events. Throws DecodeError. A small view would keep the whole receive buffer in memory.
+ * So this function copies all keys, and all values that are much smaller than the buffer.
+ */
 export function readEventPage(payload: ByteReader): UpdatePage {
   const { upTo, events } = decodeEventPage(payload);
   const kept = (key: Bytes, record: KeyRecord | undefined) =>

@@ -13,8 +13,9 @@ export interface FollowOptions extends GivenRange {
   /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;
   /**
-   * If true, a change of keys that are not watched causes an empty update within about 5 seconds. Use this if you save the
-   * revision of each update, to resume the watch later. Without updates, the saved revision can become too old for that.
+   * If true, the watch also reports new revisions when only other keys change: it yields an empty update within about
+   * 5 seconds. Use this if you save the last revision to resume the watch later. The servers discard old revisions,
+   * so the saved one must stay recent.
    */
   readonly progress?: boolean;
   /**

@@ -11,10 +11,13 @@ import { bootsKey } from "../keys.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Records the server starts (boots) that the leader has accepted. Used to detect copied or rolled-back data folders. */
+/**
+ * Writes to the replicated state which starts of servers (boots) the leader has accepted. Each data folder also lists its
+ * own starts. If a folder lacks a recorded start, it is a copy or was rolled back.
+ */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";
-  /** The encoded boots (starts of server processes): see ../admitted-boots.ts. */
+  /** A list of members, each with the latest start of its process. ../admitted-boots.ts defines the encoding. */
   readonly boots: Bytes;
 
   constructor(reader: ByteReader) {

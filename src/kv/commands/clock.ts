@@ -4,7 +4,7 @@ import { CommandHead, checkTime } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Sets the cluster's wall time. From then on, the wall time advances together with the cluster's clock for leases. */
+/** Sets the wall time that all members share. Between two such commands, it advances with the clock that expires leases. */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";
   /** The wall time at which the leader proposed this command, in ms since 1970. */

@@ -6,7 +6,7 @@ import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 import { raiseCompactRevision } from "./compact.ts";
 
-/** Raises the level of the cluster: the number that says which commands and formats the log and the state may contain. */
+/** Raises the cluster's feature level. A higher level allows newer commands in the log, and newer formats in the state. */
 export class LevelCommand extends CommandHead {
   readonly type = "level";
   readonly level: number;
@@ -26,8 +26,8 @@ export function checkLevelCommand(reader: ByteReader): void {
 }
 
 /**
- * Raises the feature level, which decides the commands that the cluster may use. Never lowers it. From `historyLevel` on,
- * the state keeps old revisions. If this build does not support the new level, throws LEVEL, which stops the node.
+ * Raises the cluster's feature level, and never lowers it. Each level turns on new features: for example, `historyLevel`
+ * keeps old revisions. If this build does not support the level, throws the error LEVEL, which stops the node.
  */
 export function executeLevel(state: State, { level }: LevelCommand): Result {
   checkLevel("the state of the cluster", level, state.supportedLevel);

@@ -20,7 +20,7 @@ export class UsersCommand extends CommandHead {
   }
 }
 
-/** Applies a change of users or roles. Success increments the permission revision, but not the database's revision. */
+/** Applies a change of users or roles. They have their own revision counter, so the database's revision stays the same. */
 export function executeUsers(state: State, command: UsersCommand): Result {
   const { users, revision } = state;
   // Look up the sender's name before applying the change, because the change may delete that user.

@@ -21,13 +21,13 @@ export class ExpireExecution implements Execution {
   readonly #count: number;
   readonly #upToMs: number;
   /**
-   * The command processes at most this many rows of the expiry index. Normally this is `#count`. If a lease has expired, the
-   * rows get only half of `#count`, and the rest is left for removing leases.
+   * The command processes at most this many rows of the index of expiring keys. Keys and leases share one work limit,
+   * `#count`. If a lease has expired, the keys get half of that limit. Otherwise they get all of it.
    */
   readonly #rowsMax: number;
-  /** Scans the expiry index. Undefined if the index has no row at or before `#upToMs`. */
+  /** Scans the index that lists keys by expiry time. Undefined if the index shows that no key is due yet. */
   readonly #iterator: StoreIterator | undefined;
-  /** The processed rows of the expiry index, which `finish` deletes. The next `expire` resumes at `#nextRow`. */
+  /** The rows of the expiry index that this command has processed. `finish` deletes them. */
   readonly #rows: Bytes[] = [];
   #nextRow: Bytes;
   /** The expired keys found so far, by `nameOf(key)`. The expiry index may list a key twice; the map removes duplicates. */
@@ -54,7 +54,8 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // All replicas must stop at the same row. So never stop at a tombstone: another replica may have purged it already.
+    // The scan must stop at the same row on all replicas. Each replica compacts its store at its own time, so a tombstone
+    // may exist on only some of them. Therefore never stop at a tombstone.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);

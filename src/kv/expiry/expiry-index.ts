@@ -15,10 +15,10 @@ import { expiryPrefix } from "../keys.ts";
 import type { Store } from "../store.ts";
 
 const keyOffset = 9;
-/** The precision of the expiry index: it rounds an expiry time down by at most 1/16 of the key's remaining time to live. */
+/** The index rounds an expiry time down by at most 1/16 of the time left. So repeated puts of a key can share a row. */
 const spansPerTtl = 16;
 
-/** The lowest possible key of the expiry index. A scan starts here when the first row is not known. */
+/** The lowest possible key of the expiry index. After a backup is restored, the scan for expired keys starts here. */
 export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
 
 export class ExpiryIndex {
@@ -31,14 +31,14 @@ export class ExpiryIndex {
   }
 
   /**
-   * The store key at which the next scan for expired keys starts. Empty if the expiry index is empty. Before this key, the
-   * index has only tombstones, so the scan skips that part. The key is part of the replicated state.
+   * The position in the expiry index where the next scan starts, or empty if the index is empty. All earlier rows are
+   * deleted, so starting here avoids their tombstones. This position is part of the replicated state.
    */
   get walkFrom(): Bytes {
     return this.#walkFrom;
   }
 
-  /** Sets where the next scan starts. Throws DecodeError if `row` is neither empty nor a valid key of the expiry index. */
+  /** Sets where the next scan for expired keys starts. `row` must be empty or an index key, or this throws DecodeError. */
   set walkFrom(row: Bytes) {
     this.#firstMs = row.length === 0 ? Number.POSITIVE_INFINITY : timeOfRow(row);
     this.#walkFrom = row;
@@ -56,8 +56,8 @@ export class ExpiryIndex {
   /**
    * Adds an index row for a key that expires at the wall time `expires`, which is `remainingMs` from now.
    *
-   * The row's time is rounded down by up to `remainingMs` / 16. So repeated puts of a key mostly get the same time, and
-   * reuse one row. The rounding depends on the key's hash. Otherwise many rows would become due at once.
+   * If rows held the exact time, each put of the key would add another row. So the time is rounded down, by at most
+   * `remainingMs` / 16. The key's hash shifts the rounding, so that many rows do not become due at once.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];
@@ -83,8 +83,8 @@ export function keyOfRow(row: Bytes): Bytes {
 }
 
 /**
- * Each row of the expiry index covers a time interval. Returns whether `expires` lies in this row's interval. The row's key
- * (`row`) holds the start time. The interval is `2 ** value[0]` ms long.
+ * A row of the expiry index says that a key expires within a time interval. Returns whether the time `expires` is in that
+ * interval. `row` is the row's key, and contains the start time. The interval is `2 ** value[0]` ms long.
  */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);

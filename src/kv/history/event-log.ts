@@ -18,19 +18,24 @@ import {
 /** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
 const rowRevisionsMax = 64;
 /**
- * One row of the store holds many events. A new row starts after about this many bytes of changed keys and values, or after
- * `rowMsMax`. Automatic compaction measures the history in whole rows, so smaller rows make it more precise.
+ * A row of events lists changed keys, but not their values. So a small row can stand for a lot of written data. A new row
+ * starts after clients have written about this many bytes of keys and values, or after `rowMsMax`. Without these limits,
+ * automatic compaction would be imprecise: it measures the size and age of the history in whole rows.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
-/** The approximate maximum size of an encoded row of events. A row with a single event may be larger. */
+/**
+ * Limits the encoded size of one row of events to about this many bytes. A row with a single event may be larger. A row
+ * holds the changed keys, but not their values. `rowChangesBytesMax` is larger because it also counts the values.
+ */
 export const rowBytesMax = 64 * 1024;
 
 const put = eventKinds.indexOf("put");
 
 /**
- * `clockMs` is the cluster's lease clock, which runs only while a leader works. `clockMs + wallOffsetMs` is the wall time.
- * Both fields are in ms.
+ * The cluster has two clocks, both in ms:
+ * - The lease clock, `clockMs`, decides when leases expire. It stops while the cluster has no working leader.
+ * - The wall clock, `clockMs + wallOffsetMs`, is the time since 1970.
  */
 export interface Clocks {
   readonly clockMs: number;
@@ -44,32 +49,37 @@ export interface HistoryListener {
   /** Called just before the history older than `revision` is discarded. */
   compacting(revision: number): void;
   /**
-   * Called after a snapshot was installed. `oldRevision` is the revision before the installation. The listener gets no
-   * `changed` calls for the revisions in between, and must read their events from the store.
+   * Called after a snapshot has moved the store from `oldRevision` to the snapshot's revision. `changed` is not called for
+   * the skipped revisions. The listener must read their events from the store.
    */
   replaced(oldRevision: number): void;
 }
 
 /**
- * Records an event for each change of a key. To keep puts cheap, it buffers the events of up to 64 revisions and stores
- * them as one row (event-row.ts). `save` writes the unfinished row before each flush, and `load` reads it back.
+ * Records an event for each change of a key. One store write per event would make puts slow. So this class collects the
+ * events of up to 64 revisions in memory, and stores them under one key, as a "row" (event-row.ts).
+ *
+ * Before each flush of the store, `save` writes the current row even if it is not full. `load` reads that row back.
  */
 export class EventLog {
   listener: HistoryListener | undefined = undefined;
   readonly #store: Store;
   readonly #clocks: Clocks;
-  /** The encoded row to which new events are appended. Empty if the next event starts a new row. */
+  /** Collects the newest events, encoded. They go to the store together, as one row. Empty between two rows. */
   readonly #row = new ByteWriter(rowBytesMax);
   #place: RowPlace = { revision: 0, part: 0 };
   /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** The number of revisions whose last event is in `#row`. */
+  /** The number of revisions that end in `#row`. The events of one large revision can span several rows. */
   #revisions = 0;
-  /** The latest revision with more than one event. If a new row begins with this revision, it continues the previous row. */
+  /**
+   * The events of one revision may be split across several rows of the store. This field holds the latest revision with more
+   * than one event. If a new row starts with that revision, the row gets the next `part` number.
+   */
   #unfinished = 0;
   #bytes = 0;
   #lastChangeMs = 0;
-  /** False while `#row` has events that are not written to the store yet. */
+  /** True if all events in `#row` are written to the store. */
   #isSaved = true;
 
   constructor(store: Store, clocks: Clocks) {
@@ -77,22 +87,24 @@ export class EventLog {
     this.#clocks = clocks;
   }
 
-  /** The approximate total size of all key changes ever recorded, in bytes. Compaction does not lower it. */
+  /**
+   * About how many bytes of keys and values clients have ever written. Discarding old revisions does not lower this total.
+   */
   get bytes(): number {
     return this.#bytes;
   }
 
   /**
-   * The time of the last change to any key, in ms on the cluster's lease clock (replica/cluster-time.ts). `load` resets it
-   * to the time of the last command.
+   * When a key last changed, in ms on the cluster's lease clock (replica/cluster-time.ts). Right after `load`, this is the
+   * time of the last command, even if that command changed no key.
    */
   get lastChangeMs(): number {
     return this.#lastChangeMs;
   }
 
   /**
-   * Loads the newest row of events from the store, so that new events can be appended to it. `bytes` is how many bytes
-   * clients have written since the history began. Throws DecodeError if the row is damaged.
+   * The store keeps events in batches (rows). Loads the last row, so that new events can be appended to it.
+   * `bytes` is the approximate size of all changes since the history began. Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
@@ -122,8 +134,8 @@ export class EventLog {
   }
 
   /**
-   * Writes the current row of events to the store, with `revision` as the sequence number. The row may still get more
-   * events. A later `save` then writes it again.
+   * The store keeps events in batches (rows). Writes the newest row if it has changed, even if it is not
+   * full yet. `revision` is the sequence number for this write.
    */
   save(revision: number): void {
     if (this.#isSaved) return;
@@ -132,8 +144,9 @@ export class EventLog {
   }
 
   /**
-   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. The store keeps events in batches, and
-   * records only the start time of each batch. So the result may be too early. Returns undefined if there are no events.
+   * Estimates when `revision` was written, in ms on the cluster's lease clock. Events are stored in batches, and only the
+   * first event of a batch has a time. This method returns that time, so the real time may be later. Returns undefined if
+   * there are no events.
    */
   timeOf(revision: number): number | undefined {
     const iterator = newEventIterator(this.#store);
@@ -145,9 +158,9 @@ export class EventLog {
   }
 
   /**
-   * Each row of the store's history holds one or more events. Finds the newest row for which `isOld` is true, by a binary
-   * search over the revisions `first` to `last`. Returns the first revision of that row, or undefined.
-   * If `isOld` is true for a row, it must be true for all earlier rows.
+   * Events are stored in batches, called rows. Finds the newest row that passes the test `isOld`, and returns its first
+   * revision. Returns undefined if no row passes.
+   * This is a binary search over the revisions `first` to `last`. So if a row passes, all earlier rows must pass, too.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);

@@ -31,14 +31,14 @@ export interface EventRow {
 }
 
 /**
- * Returns a store iterator for the rows of events. The iterator does not skip tombstones: millions of deleted client keys
- * may follow the last event, and skipping them could make one `next` take seconds.
+ * Returns an iterator over the stored events. It stops at tombstones, too. A normal iterator reads on until it finds a live
+ * key. That could take seconds, because millions of deleted client keys may follow the last event.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
 }
 
-/** Returns the last row of events in the store. */
+/** The store keeps events in batches, one per row. Returns the newest batch, or undefined if there is none. */
 export function lastRow(store: Store): EventRow | undefined {
   const iterator = newEventIterator(store);
   try {
@@ -50,8 +50,8 @@ export function lastRow(store: Store): EventRow | undefined {
 }
 
 /**
- * Returns the position and header of the last row of events that starts at or before `revision`. If all rows start later,
- * uses the first row. Returns undefined if there are no rows.
+ * One row of the store holds the events of several revisions. Returns the position and header of the last row that starts
+ * at or before `revision`. Falls back to the first row, or to undefined if there are no rows.
  */
 export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
   seekRow(iterator, revision);
@@ -120,7 +120,10 @@ function* eventsIn({ place, row }: EventRow): Generator<Event> {
   }
 }
 
-/** Seeks to the last row of events that starts at or before `revision`. If there is none, seeks to the first row. */
+/**
+ * One row of the store can hold the events of several revisions. Moves `iterator` to the row in which the events of
+ * `revision` would begin. If all rows are newer than `revision`, moves it to the first row.
+ */
 function seekRow(iterator: StoreIterator, revision: number): void {
   const key = eventRowKey({ revision, part: 0 });
   iterator.seek(key);
@@ -137,8 +140,8 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 }
 
 /**
- * Returns the row of events at the iterator's position, or undefined if there is none. If a row was written after the
- * iterator was created, the iterator shows it as deleted, so the result is undefined too.
+ * Returns the batch of events at the iterator's position, or undefined if there is none. Also returns undefined for a batch
+ * that is newer than the iterator: the iterator reports such a key as deleted.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

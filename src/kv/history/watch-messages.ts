@@ -59,16 +59,16 @@ export interface PageEvent {
 export interface EventPage {
   readonly events: readonly PageEvent[];
   /**
-   * With this page, the watch has received all its events up to this revision. If the page has newer events, they belong to
-   * one large revision that continues on the next page.
+   * After this page, the watch has all its events up to and including this revision. The page may end with a part of a
+   * newer revision that did not fit. That revision continues on the next page.
    */
   readonly upTo: number;
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
-/** The maximum number of `WatchOrder`s in one request. A full request blocks the server's event loop for about 1 ms. */
+/** One request may carry this many watch commands (open, resume, progress, close). They block the server for about 1 ms. */
 export const ordersMax = 512;
-/** The maximum number of watches per connection. So a client that never closes watches cannot use up the server's limit. */
+/** The maximum number of watches per connection. It keeps one client from taking all the watches that a server allows. */
 export const clientWatchesMax = 20_000;
 
 /** Returns the error message for a new watch that exceeds the limit of `most` watches. */
@@ -92,7 +92,8 @@ export function encodeOrder(writer: ByteWriter, order: WatchOrder): void {
 }
 
 /**
- * Decodes the rest of `reader` as `WatchOrder`s. Their keys are parts of the encoded bytes, not copies. Throws DecodeError.
+ * Decodes a client's watch commands, such as "open" or "close", until the end of `reader`. The returned keys share memory
+ * with `reader`. Throws DecodeError.
  */
 export function decodeOrders(reader: ByteReader): WatchOrder[] {
   const orders: WatchOrder[] = [];

@@ -2,7 +2,7 @@
 export interface Deadline {
   readonly id: string;
   readonly deadlineMs: number;
-  /** The position in the heap. Only the heap changes it. */
+  /** The index of this item in the heap's array. Only `DeadlineHeap` may change it. */
   place: number;
 }
 

@@ -3,7 +3,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 
 /** The number of counters in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
 const counters = 1 << 20;
-/** Counters saturate at this value. A saturated counter is never decremented, because its true count is unknown. */
+/** A counter has one byte. Once it reaches this value, it never changes again, because the true count may be higher. */
 const countMax = 255;
 
 /** A counting Bloom filter with one hash function: a fast test that a key is not in a set. */

@@ -56,8 +56,8 @@ export function writeLeasePage(
 /**
  * Writes one page of the keys attached to a lease. `keys` must be sorted.
  *
- * Do not replace `keys` with a scan of the store. A scan could stop at the tombstone of a key that has left the lease. The
- * cursor for the next page could then show that key to a user who has no permission to read it.
+ * For security, do not get the keys by scanning the store. The reply names the key where the next page starts. In a scan,
+ * that could be the tombstone of a key that has left the lease. The user may have no permission to see that key.
  */
 function writeKeysOfLease(
   output: ByteWriter,

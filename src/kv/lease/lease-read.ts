@@ -15,7 +15,7 @@ import { pageEnd, type RangeRead, recordRow } from "../range-read.ts";
 import type { Lease } from "./lease-table.ts";
 
 export interface ListedLease {
-  /** 16 hexadecimal digits. */
+  /** The id of the lease: 16 hexadecimal digits. */
   readonly id: string;
   /** The lease's full time to live, in ms. Each renewal restarts it. */
   readonly ttlMs: number;
@@ -30,7 +30,7 @@ export interface LeasePage {
   readonly next: Bytes | undefined;
 }
 
-/** Builds a request for the lease `id` (16 hexadecimal digits). Without `id`, it lists all leases, sorted by id. */
+/** Builds a request that looks up the lease `id` (16 hexadecimal digits). Without `id`, it lists all leases in id order. */
 export function leasesRead(id = ""): RangeRead {
   return {
     reads: "leases",
@@ -47,7 +47,10 @@ export function leaseKeysRead(id: string): RangeRead {
   return { ...leasesRead(id), reads: "lease-keys" };
 }
 
-/** Encodes a lease as a `ListedLease`. Its remaining time is measured from `leaseMs`, the current lease clock reading. */
+/**
+ * Encodes a lease as a `ListedLease`, with the time until it expires. `leaseMs` is the current time on the clock by which
+ * leases expire.
+ */
 export function encodeListedLease(
   output: ByteWriter,
   { id, ttlMs, deadlineMs, keyCount }: Lease,

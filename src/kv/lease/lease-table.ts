@@ -30,10 +30,13 @@ class HeldLease implements Lease {
   ttlMs: number;
   deadlineMs: number;
   place = 0;
-  /** The attached keys, as strings (see `nameOf`). To save memory, the set is created only when a key is attached. */
+  /** The keys attached to this lease, as Latin-1 strings. Undefined until the first key is attached, to save memory. */
   keys: Set<string> | undefined;
   keyBytes = 0;
-  /** Caches recent permission checks (`hasOnlyKeysIn`). `outside` counts the keys of this lease that are not in `set`. */
+  /**
+   * A cache for permission checks. `set` holds the keys that a user may access. `outside` counts the keys of this lease
+   * that are not in `set`.
+   */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
   constructor(id: string, { ttlMs, deadlineMs }: LeaseTimes) {
@@ -163,7 +166,7 @@ export class LeaseTable {
     this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
   }
 
-  /** Detaches a client's key from its lease, if it has one. Avoids store reads to stay fast: every put calls it. */
+  /** Detaches a key from its lease, if it has one. Every put calls this method, so it must not read the store. */
   detach(key: Bytes, revision: number): void {
     if (!this.#filter.mayHave(key)) return;
     const name = nameOf(key);
@@ -198,8 +201,8 @@ export class LeaseTable {
 }
 
 /**
- * Each lease caches the results of at most this many permission checks (`hasOnlyKeysIn`). This is enough: few users share a
- * lease, and each needs at most two results, one for reading and one for writing.
+ * A lease caches whether a user may read all its keys, and whether the user may write them all. It keeps at most this many
+ * such results. That is enough, because few users share a lease.
  */
 const checksMax = 8;
 

@@ -24,8 +24,8 @@ export interface Change {
 }
 
 /**
- * `undoTo` uses this to roll back a change of `key`. `change` is the earlier change of the same key; undefined if there
- * was none.
+ * One entry of the undo log. To roll back, `undoTo` makes `change` the buffered change of `key` again. `change` is undefined
+ * if the transaction had not changed the key before.
  */
 interface Undo {
   readonly key: Bytes;
@@ -49,8 +49,8 @@ export class ChangeBuffer {
   #changesMade = 0;
 
   /**
-   * - `deletedParts` caches key ranges that hold only tombstones. The buffers of one transaction may share this cache.
-   * - `passedDeletion` is called each time `keysIn` reaches a key that this buffer has deleted.
+   * Scans use `deletedParts` to skip key ranges that hold only tombstones. The buffers of one transaction may share it.
+   * A scan calls `passedDeletion` for each key that this buffer has deleted, so that the transaction can count that work.
    */
   constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
     this.#store = store;
@@ -105,7 +105,7 @@ export class ChangeBuffer {
   delete(key: Bytes): void {
     const stored = userKey(key);
     const before = this.#find(stored);
-    // The caller guarantees that the key exists. If it has no buffered change, it must therefore be in the store.
+    // The caller guarantees that the key exists. So a key that is not in this buffer must be in the store.
     const isStored = before === undefined || (before.isStored ?? this.#read(stored) !== undefined);
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },

@@ -12,9 +12,9 @@ interface DeletedPart {
 const rememberedKeysMin = 16;
 
 /**
- * Caches the key ranges in which a transaction has found only tombstones, so that its later scans can skip them. The store
- * does not change during a transaction. Without the cache, thousands of range operations could each scan millions of
- * tombstones, and block all writes for hours.
+ * Remembers key ranges that contain only tombstones, so that a transaction scans them only once. This is safe, because the
+ * store does not change during a transaction. One transaction can have thousands of range operations. If each scanned
+ * millions of tombstones, the transaction could block all writes for hours.
  */
 export class DeletedParts {
   /** Key ranges that contain only tombstones. They are sorted and do not overlap. */
@@ -57,13 +57,16 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Iterates over the store's keys from `start` on, including deleted keys. As a shortcut, it jumps over the ranges that the
- * cache `deleted` knows to hold only tombstones. It also adds such ranges to the cache.
+ * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. It records long
+ * runs of tombstones in the cache `deleted`, and jumps over the runs that are already in that cache.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;
   readonly #deleted: DeletedParts;
-  /** The first key of the current series of consecutive tombstones. `#rowKeys` counts the tombstones in the series. */
+  /**
+   * The scan remembers long runs of tombstones, so that later scans can skip them. `#rowStart` is the first key of the
+   * current run, and `#rowKeys` counts its tombstones.
+   */
   #rowStart: Bytes | undefined;
   #rowKeys = 0;
 

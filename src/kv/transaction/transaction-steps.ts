@@ -207,14 +207,15 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Below feature level 3, no key has an expiry, and some replicas may run an older build that never reads here. So skip
-    // the read if no key has an expiry. Otherwise a transaction could exceed `readBytesMax` on some replicas only.
+    // If no key has an expiry, skip the read below. It counts towards `readBytesMax`, and older builds never do it.
+    // With it, a transaction could fail on new replicas but succeed on old ones. Keys can have an expiry only from feature
+    // level 3 on, when no such old replica is left.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
   /**
-   * Revokes a lease and deletes its keys. A transaction may visit `visitedKeysMax` keys, and a lease may have exactly that
-   * many. So the lease itself must not count as a visit, or a full lease could not be revoked.
+   * Revokes a lease and deletes its keys. Only the keys count towards the transaction's limit `visitedKeysMax`. A lease may
+   * have exactly that many keys. If the lease itself counted too, no transaction could revoke such a lease.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
@@ -315,7 +316,7 @@ export class TransactionSteps {
   }
 }
 
-/** Whether `status` means that the operation failed. ErrNoKey from a get or a delete is not a failure. Do not pass OK. */
+/** Whether an error status (never pass OK) counts as a failure. For a get or a delete, a missing key is a normal result. */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
 }

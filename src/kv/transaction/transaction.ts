@@ -188,8 +188,8 @@ export function checkTransaction(reader: ByteReader, size = new Size()): boolean
 }
 
 /**
- * Counts the comparisons, operations and nesting depth of a transaction while it is decoded, and throws DecodeError above
- * the limits. The limits are needed because the whole transaction is decoded in one turn of the event loop.
+ * Decoding a transaction blocks the event loop, so the size of a transaction is limited. This class counts comparisons,
+ * operations and nesting depth during decoding. It throws DecodeError when a count exceeds its limit.
  */
 class Size {
   /** Whether `checkTransaction` has found an operation that uses a lease or an expiry. */

@@ -19,8 +19,8 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * Returns the result for a client that retries an applied command. Normally this is the original result, `kept`. But a user
- * who has lost the permission must not see data. That user gets ErrResultGone instead of a successful result with data.
+ * A client has retried a command that was already applied. Returns the saved result, `kept`. However, the user may have lost
+ * the permission for the command since then. If so, and `kept` is a success that contains data, returns ErrResultGone.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
@@ -30,8 +30,8 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 /**
  * Returns the ids of the users who may lose a permission through `change`. Omits a deleted user, who can send no commands.
  *
- * Sessions keep the results of commands, to answer retries. The caller must drop the result data of these users. Otherwise a
- * user could fake a retry by reusing an old sequence number, and so read data that is now forbidden.
+ * The caller must erase the result data that these users' sessions keep for retries. Otherwise a user could send an old
+ * sequence number again. The server would repeat the old result, with data that the user may no longer read.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

@@ -132,8 +132,8 @@ function changePermission({ users, revision }: State, role: Role, change: Change
 }
 
 /**
- * Whether `name` is valid for a user or role. Colons are forbidden because HTTP Basic authentication uses them as a
- * separator, and control characters because they could forge log lines.
+ * Whether `name` is valid for a user or role. A colon is forbidden, because HTTP Basic authentication sends `name:password`.
+ * Control characters are forbidden, because a name with a newline could forge a log line.
  */
 function isName(name: string): boolean {
   return !/^$|^ | $|[:\p{Cc}]/u.test(name);

@@ -11,7 +11,7 @@ export interface Login {
 }
 
 /**
- * The login for the servers' own requests. `principal` is a user id that is reserved for them. It fits into an int32,
- * because larger numbers are slower to compare.
+ * The servers use this login for their own requests. Its user id (`principal`) is reserved. The id is the largest int32,
+ * because a larger number would be slower to compare.
  */
 export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

@@ -6,7 +6,7 @@ import { isList, type RangeRead } from "../range-read.ts";
 import type { Operation, Transaction } from "../transaction/transaction.ts";
 import type { UserChange } from "./user-change.ts";
 
-/** The requests whose permission does not depend on their arguments. */
+/** For these requests, the permission check needs only the type and the sender. It does not look at the arguments. */
 export type PlainRequestType =
   | "login"
   | "is-leader"
@@ -38,7 +38,7 @@ export type Request =
 export type Rank = "user" | "admin" | "server";
 export type Use = "read" | "write";
 
-/** The sender of a request has these rights. `isPermitted` checks the request against them. */
+/** Says what the sender of a request may do. `isPermitted` uses it to allow or deny the request. */
 export interface Rights {
   is(rank: Rank): boolean;
   mayUse(use: Use, keys: Bytes | KeyRange): boolean;
@@ -157,7 +157,8 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
 }
 
 /**
- * If the range of a `leases` or `lease-keys` read can match only one lease, returns that lease's id. Otherwise undefined.
+ * A `leases` or `lease-keys` read asks for a range of keys, and each of these keys begins with a lease id. If the whole
+ * range lies within one lease id, returns that id. Otherwise returns undefined.
  */
 export function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
   if (start.length < leaseIdBytes) return undefined;

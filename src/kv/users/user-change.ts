@@ -31,7 +31,7 @@ export type UserChange =
   | { readonly type: "delete-user"; readonly user: string }
   | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
-  /** A grant adds `access` to the role's permission for exactly this range. A revocation takes `access` away from it. */
+  /** Adds `access` to a role's permission, or removes it. Affects only the permission with exactly the same key range. */
   | ({ readonly type: "grant-permission" | "revoke-permission"; readonly role: string } & Permission)
   /** Only servers may propose `add-signing-key` and `reset`. */
   | { readonly type: "add-signing-key"; readonly secret: Bytes }
@@ -104,8 +104,8 @@ export function decodeUserChange(reader: ByteReader): UserChange {
 }
 
 /**
- * Decodes a user or role name. Throws DecodeError for invalid UTF-8, because substituting the 3-byte replacement character
- * could make the name longer than `nameBytesMax`.
+ * Decodes a user or role name. Throws DecodeError for invalid UTF-8. A tolerant decoder would replace a bad byte with
+ * U+FFFD, which takes 3 bytes. The name could then grow beyond `nameBytesMax`.
  */
 function decodeName(reader: ByteReader): string {
   const name = fromUtf8Strict(reader.bytes(nameBytesMax));

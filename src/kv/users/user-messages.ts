@@ -20,7 +20,7 @@ export type Credential =
 
 /** The answer to a login. */
 export interface Grant {
-  /** The user's name. Empty if the client stays anonymous, which happens for unknown users while authentication is off. */
+  /** The user's name. While authentication is off, an unknown user stays anonymous, and the name is empty. */
   readonly name: string;
   /** A token for further logins, on any node. Empty unless the credential was a password. */
   readonly token: string;

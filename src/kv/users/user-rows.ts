@@ -6,6 +6,9 @@
  *     "ur" + name := permission*                                                (user-change.ts)
  *     "us"        := (madeAtMs varint, secret)*                                 the newest key first
  *
+ * `principal` is a user's number, and `generation` is the version of the user's password. A reset is an operator's command
+ * that disables authentication. Its id is stored so that it is not applied twice.
+ *
  * Example, user number 1 without a password, with the role "r": 01000000 01000000 00 01 72.
  */
 import { type Bytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";

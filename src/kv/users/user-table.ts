@@ -68,7 +68,7 @@ export class UserTable {
     return user?.generation === login?.userGeneration ? user : undefined;
   }
 
-  /** Returns what a login may do now. The caller checks whether the login has expired. */
+  /** Returns the current rights of `login`. Does not check whether the login has expired: the caller must do that. */
   rightsOf(login: Login | undefined): Rights {
     if (login === undefined) return this.meta.isEnabled ? noRights : adminRights;
     if (login.principal === clusterLogin.principal) return serverRights;
@@ -88,19 +88,19 @@ export class UserTable {
     for (const row of rowsOf(this.#store, usersPrefix)) this.#keep(decodeUserRow(row.key(), row.value()));
   }
 
-  /** Adds or replaces a row. `revision` is the revision of the database. */
+  /** Saves `row`, such as a user or a role, in the store and in memory. `revision` is the database's current revision. */
   put(row: UserRow, revision: number): void {
     const [key, value] = [keyOfUserRow(row), encodeUserRow(row)];
     this.#store.put(key, value, revision);
-    // Cache a decoded copy instead of `row`. The copy matches what a restart would load, and holds no reference to the log
-    // entry's buffer.
+    // Do not keep `row` itself: it may point into a log entry's buffer, which would then stay in memory. Decode the stored
+    // bytes instead. This also gives exactly the same data as loading after a restart.
     this.#keep(decodeUserRow(key, value));
     if (row.kind !== "role") return;
     for (const account of this.#accounts.values())
       if (account.user.roles.includes(row.name)) account.rights = undefined;
   }
 
-  /** Removes a user or a role. A role may be removed only if no user has it. */
+  /** Removes a user or a role. Before removing a role, the caller must revoke it from all users. */
   remove(row: User | Role, revision: number): void {
     this.#store.delete(keyOfUserRow(row), revision);
     this.#bytes -= bytesOf(row);

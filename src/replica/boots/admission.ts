@@ -23,22 +23,22 @@ export interface AdmissionOptions {
    * probably exited. Raft must forget that peer's replication progress.
    */
   readonly ended: (nodeId: NodeId) => void;
-  /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
+  /** Called when this node has checked the data folder of a peer's new process, and begins to accept its Raft messages. */
   readonly admitted: (nodeId: NodeId, boot: Boot) => void;
   /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
   readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
   /**
-   * Called when the member `by` reports that it is ignoring this process, because an earlier process with the same node id
-   * is still running.
+   * Called when the member `by` tells this process to wait. That member is still connected to an earlier process with the
+   * same node id, and ignores this process until the earlier one ends.
    */
   readonly waits: (by: NodeId) => void;
   /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/** When a peer has restarted, this node pings the old process at this interval, in ms, to see whether it has exited. */
+/** Before this node accepts a peer's new process, the old one must be gone. It pings the old one at this interval, in ms. */
 const askEarlierEveryMs = 250;
-/** When `Admission` remembers more nodes than this, it forgets those that are neither connected nor members. */
+/** Limits the memory for records of peers. Above this many records, those of disconnected non-members are deleted. */
 const nodesMax = 256;
 
 /**
@@ -53,35 +53,38 @@ const nodesMax = 256;
 interface Applicant {
   readonly start: ProcessStart;
   /**
-   * The peer's previous process, if this node was accepting its Raft messages. If the new process fails the checks, this
-   * node falls back to the previous one.
+   * The peer's old process, from which this node accepted Raft messages when the check began. Undefined if there was none.
+   * If the new process fails the check, this node accepts the old one again.
    */
   readonly earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
   /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
-   * Members remember these earlier boots (process starts) of the peer. The peer must still confirm that its data folder
-   * lists each one. If one is missing, the folder is a copy or was rolled back. The map's key is the boot id.
+   * A data folder records each boot (process start) of its server. This map holds, by id, the boots that members remember
+   * and the peer has yet to find in its folder. If the peer cannot find one, its folder is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
-  /** The members that have not yet replied to the `ask-member` request about this peer. */
+  /** This node asks other members what they remember about the peer. These members have not replied yet. */
   readonly asked: Set<NodeId>;
-  /** False while a ping to the peer's previous process (`earlier`) is unanswered. */
+  /**
+   * This node pings the peer's old process to see if it still runs. True means that the last ping was answered, so the
+   * next one may be sent. Also true before the first ping, and after a reconnect.
+   */
   hasEarlierAnswered: boolean;
   isToldToWait: boolean;
 }
 
 interface NodeProcesses {
-  /** The one process of this peer whose Raft messages are accepted. */
+  /** Several processes may claim the peer's node id. This node accepts Raft messages only from this one. */
   admitted: ProcessStart | undefined;
   applicant: Applicant | undefined;
-  /** This node checks one process of the peer at a time (`applicant`). `next` is the newest one that waits for a check. */
+  /** The peer's newest process that still waits for its check. This node checks only one process per peer at a time. */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * This node may learn of a peer's earlier boots (process starts) after it has accepted the peer. These boots wait here
-   * until the peer confirms that its data folder lists them. A missing boot shows that the folder was rolled back.
+   * A data folder lists all boots (process starts) of its node. If a boot is missing, the folder was rolled back.
+   * This node keeps checking that after it has accepted the peer. The peer must still confirm the boots in this map.
    */
   readonly lateProofs: Map<string, Boot>;
 }
@@ -116,14 +119,14 @@ export class Admission {
     return refused?.bootId === bootId ? refused.text : undefined;
   }
 
-  /** Whether this node has refused a process of the peer `nodeId`, and has accepted no process of that peer since then. */
+  /** Becomes true when this node refuses a process with the id `nodeId`. Becomes false when it accepts one. */
   isRefused(nodeId: NodeId): boolean {
     return this.#nodes.get(nodeId)?.refused !== undefined;
   }
 
   /**
-   * Called for each new connection with a peer, incoming or outgoing. If the peer's process is new, starts checking it for
-   * a copied or rolled-back data folder.
+   * Called for each new connection with a peer, incoming or outgoing. If this node does not know the peer's process yet, it
+   * schedules a check. The check finds out whether the process runs on a copied or rolled-back data folder.
    */
   met(nodeId: NodeId, start: ProcessStart): void {
     const node = this.#processesOf(nodeId);
@@ -132,7 +135,8 @@ export class Admission {
     const { applicant } = node;
     const isAsked =
       applicant?.phase === "earlier" ? node.admitted?.boot.id === id : applicant?.start.boot.id === id;
-    // If this node awaits a reply from the process that reconnected, ask again at once: the request may have been lost.
+    // If this node waits for an answer from this process, the question may have been lost with the old connection. So ask
+    // again at once.
     if (applicant !== undefined && isAsked) {
       applicant.askedAtMs = Number.NEGATIVE_INFINITY;
       applicant.hasEarlierAnswered = true;
@@ -140,7 +144,7 @@ export class Admission {
     this.#schedule();
   }
 
-  /** Returns the last known process starts, term and log index of a peer. Uses local records and the replicated state. */
+  /** Returns the last known process start, term and log index of a peer. They help to detect that the peer lost data. */
   remembered(nodeId: NodeId): Remembered {
     const known = this.#options.memory.of(nodeId);
     return {
@@ -182,7 +186,10 @@ export class Admission {
     this.#schedule();
   }
 
-  /** Advances the pending checks of peers' new processes, including timeouts and retries. Called several times a second. */
+  /**
+   * After a peer starts, this node checks that the peer's data folder is not copied or rolled back. This method continues
+   * the unfinished checks, and handles their timeouts and retries. Called several times a second.
+   */
   tick(): void {
     for (const [nodeId, node] of [...this.#nodes]) this.#advance(nodeId, node);
     if (this.#nodes.size <= nodesMax) return;
@@ -244,8 +251,8 @@ export class Admission {
   }
 
   /**
-   * Makes a peer's new process wait while the old process still answers pings. If the old process never exits, the two are
-   * running on copies of one data folder, and the operator must stop one of them.
+   * A new process of a peer has connected, but the old process may still run. The new one must wait until the old one
+   * disconnects or stops answering. If both keep running, one uses a copied data folder, and the operator must stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { clock, send, isConnected, silenceMs } = this.#options;
@@ -279,8 +286,8 @@ export class Admission {
   #askFolder(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     applicant.phase = "folder";
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-    // Stop accepting messages from the peer's old process first. Then check that the new process has lost no data. Otherwise
-    // the old process could acknowledge one more entry after the check, and the new process might lack that entry.
+    // `#passes` checks that the peer's new process has the data that its old process acknowledged. Stop listening to the old
+    // process first. Otherwise it could acknowledge one more entry after the check, and the new one might lack that entry.
     if (node.admitted !== undefined) this.#options.ended(nodeId);
     node.admitted = undefined;
     if (this.#passes(nodeId, node, applicant.start, this.remembered(nodeId), applicant.toProve))
@@ -288,8 +295,8 @@ export class Admission {
   }
 
   /**
-   * Asks the peer whether its data folder lists the peer's earlier starts (`toProve`). If one is missing, the folder is a
-   * copy or was rolled back. Called repeatedly. When the peer has confirmed all starts, begins the next phase of the check.
+   * A data folder records each start of its node. If a start is missing, the folder is a copy or was rolled back. This
+   * method asks the peer to confirm the starts in `toProve`. Called repeatedly. When none is left, begins the next phase.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -321,8 +328,8 @@ export class Admission {
   }
 
   /**
-   * Asks `member` for the last boot, term and log index that it knows of the node `about`. Returns false if the request
-   * cannot be sent.
+   * To check the data folder of the node `about`, this node asks another `member` for the last process start, term and log
+   * index that it remembers of that node. Returns false if the request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
@@ -339,14 +346,14 @@ export class Admission {
   }
 
   /**
-   * The replicated state records each peer's latest process start. Call this when the record of `nodeId` may have changed.
-   * Uses the record to check again that the peer's data folder was not rolled back.
+   * The state machine stores the latest process start of each member. Call this when that may have changed for `nodeId`.
+   * If this node has already accepted the peer, it checks the peer's data folder again for a rollback, using the new data.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
-    // If `boot` is a later start than the one that this node has accepted, the peer has restarted. Skip the check for a
-    // rolled-back data folder. This node checks the new process when that process connects.
+    // The check below applies to the peer process that this node has accepted (`admitted`). A higher `boot.number` means
+    // that the peer has restarted since. Then skip the check: the new process is checked when it connects.
     if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -364,8 +371,8 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // This peer may know that another node's data folder was rolled back, so ask it about the other nodes.
-    // Skip a node whose check has not reached the last phase (`members`). In that phase, `#askMembers` asks about it.
+    // This node now trusts the peer. Ask what it remembers of the other nodes: that may reveal a rolled-back data folder.
+    // Skip nodes that are still in an early phase of their check. `#askMembers` will ask about them in the phase `members`.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
@@ -374,8 +381,9 @@ export class Admission {
 
   #memberAnswered(from: NodeId, bootId: string, about: NodeId, remembered: Remembered): void {
     const node = this.#nodes.get(about);
-    // Ignore the answer unless the sender's process has passed this node's checks. An unchecked process may run on a copied
-    // data folder. It could then report boots (process starts) that never happened in this cluster.
+    // The member `from` reports which process starts of the node `about` it remembers. Trust the report only if `from` has
+    // passed this node's checks. Otherwise `from` may run on a copied data folder, and report starts that never happened in
+    // this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
     if (applicant?.phase === "members") {
@@ -387,10 +395,11 @@ export class Admission {
   }
 
   /**
-   * Compares a peer's handshake (`start`) with a member's records of that peer (`remembered`). If the peer's data folder
-   * turns out to be a copy or rolled back, refuses the peer and returns false.
+   * Checks a peer for a copied or rolled-back data folder. `start` is the state that the peer reports in its handshake.
+   * `remembered` is the state that a member saw earlier. If the two conflict, refuses the peer and returns false.
    *
-   * Otherwise adds the peer's earlier process starts to `toProve`. The peer must later confirm that its folder lists them.
+   * Otherwise adds the remembered earlier process starts to `toProve`. The peer must later confirm that its folder lists
+   * them.
    */
   #passes(
     nodeId: NodeId,

@@ -30,8 +30,10 @@ export class BootList {
   readonly #file: DiskFile;
 
   /**
-   * Durably creates an empty file `boots`, unless it exists. Never call this for a node that is already in a cluster: an
-   * empty file would hide that its folder has lost data.
+   * The file `boots` lists the starts of this server. If the file is missing, this method durably creates an empty one.
+   *
+   * Never call this for a node that is already in a cluster. There, a missing file means lost data, and a new file would
+   * hide the loss.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
@@ -77,8 +79,8 @@ export class BootList {
 
   private constructor(path: string, file: DiskFile, id: string) {
     this.#file = file;
-    // The previous process may have crashed before it synced its record. Sync before appending, so that a power cut can
-    // damage only the new record.
+    // Recovery tolerates damage only in the last record of the file. If the previous process crashed, its record may not be
+    // synced yet. Sync it before appending, or a power cut could damage two records.
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;

@@ -1,7 +1,7 @@
 /**
- * The file `admitted`, which is used to detect rolled-back data folders. It records each peer's last boot, term and log
- * index, and where this node's own log ends. The file has two slots that each hold all this data. Writes alternate between
- * the slots, so the older one survives a torn write. The format:
+ * The file `admitted` helps to detect a data folder that was rolled back, that is, replaced by an older copy. It records
+ * each peer's last start (boot), term and log index, and where this node's own log ends. The file has two slots that each
+ * hold all this data. Writes alternate between the slots, so the older one survives a torn write. The format:
  *
  *     admitted = slot, slot
  *     slot     = "KVAD", crc u32 over what follows, version u8 (2), write u53, logBatch u53, count varint, node*,
@@ -27,19 +27,17 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * This node stores these fields for each peer:
+ * This node remembers how far each peer has come. If a peer falls below this, its data folder was copied or rolled back.
  *
- * - `boot`: the peer's last start from which this node has accepted Raft messages
+ * - `boot`: the latest process start of the peer from which this node has accepted Raft messages
  * - `term`: the highest term in which the peer has voted, campaigned, led or accepted entries
- * - `index`: the peer had the log up to this index on its disk, and these entries are committed
+ * - `index`: the peer has stored the committed log entries up to this index on its disk
  */
 interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /**
-   * `writtenTerm` is the last `term` that this node began to write to disk. `durableTerm` is the last one that is synced.
-   */
+  /** A disk write copies `term` to `writtenTerm` when it starts. After the sync, that value becomes `durableTerm`. */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -55,27 +53,27 @@ const fileName = "admitted";
 const magic = 0x4441_564b;
 const version = 2;
 const versionOldest = 1;
-/** The file named `admitted` consists of two slots of this many bytes. Writes alternate between the slots. */
+/** The file `admitted` has two slots of this size. Writes alternate between them, so a crash can damage only one. */
 const slotBytes = 8192;
-/**
- * The file `admitted` holds records of at most this many peers. That is twice the maximum number of members. The records
- * always fit into `slotBytes`.
- */
+/** This node saves records of at most this many peers: twice the size of the largest cluster. They fit into `slotBytes`. */
 const nodesMax = 128;
 
 export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
-  /** `#noted` counts the changes to the peers' `boot` and `term`. `#durable` is how many of these changes are on disk. */
+  /** `#noted` grows by 1 for each new start or term of a peer. `#durable` counts how many of these updates are on disk. */
   #noted = 0;
   #durable = 0;
   #isIndexNew = false;
   #isWriting = false;
   #write: number;
   #logBatch: number;
-  /** Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. */
+  /**
+   * Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. This class saves the
+   * number, so that the next start can detect a log that has lost writes.
+   */
   #lastBatch: () => number = () => 0;
-  /** The waiting callbacks of `whenDurable`. Each one runs when the first `noted` changes are on disk. */
+  /** Callbacks that wait for a disk write. `run` is called when the count of saved changes (`#durable`) reaches `noted`. */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
@@ -92,15 +90,18 @@ export class BootMemory {
   }
 
   /**
-   * Opens the file `admitted`. If a later write fails, calls `failed`. Throws KvraftError: IDENTITY if the file is missing,
-   * FORMAT for an unknown version, and CORRUPTION if both copies of the data (slots) in the file are damaged.
+   * Opens the file `admitted`, in which this node remembers its peers' process starts. Calls `failed` if a later write
+   * fails. Throws a KvraftError if the file is missing (IDENTITY), has an unknown version (FORMAT), or has no intact copy
+   * of its data (CORRUPTION).
    */
   static open(disk: Disk, folder: string, failed: (error: Error) => void): BootMemory {
     const slot = BootMemory.check(disk, folder);
     return new BootMemory(disk.open(`${folder}/${fileName}`, "write"), slot, failed);
   }
 
-  /** Returns the content of the file. Throws the same errors as `open`. */
+  /**
+   * Reads the file `admitted`, which holds two copies of its data. Returns the newest intact copy. Throws as `open` does.
+   */
   static check(disk: Disk, folder: string): Slot {
     const path = `${folder}/${fileName}`;
     const bytes = disk.read(path);
@@ -130,16 +131,16 @@ export class BootMemory {
   }
 
   /**
-   * The Raft log was synced at least up to the write with this number; 0 if unknown. A log without this write was rolled
-   * back or has lost files.
+   * The writes to the Raft log are numbered. This is the number of a write that was certainly synced, or 0 if none is known.
+   * If the log ends before this write, it was rolled back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
   }
 
   /**
-   * From now on, each save also records the number of the Raft log's last synced write, which `lastBatch` returns. After a
-   * restart, the node uses this number to detect a log that was rolled back.
+   * Each write to the Raft log has a serial number. `lastBatch` must return the number of the last synced write.
+   * From now on, this class saves that number too. If the log ends before it after a restart, the log has lost data.
    */
   followLog(lastBatch: () => number): void {
     this.#lastBatch = lastBatch;
@@ -158,8 +159,8 @@ export class BootMemory {
   }
 
   /**
-   * Records that a peer has reached `term`. Returns false if the term is not on disk yet: use `whenDurable` to wait for
-   * the write. For an unknown peer, does nothing and returns true.
+   * Records that a peer has reached `term`, and saves the record in the background. Returns false if the caller must wait
+   * for that write, with `whenDurable`. Returns true if the term is already on disk, or if the peer is unknown.
    */
   noteTerm(nodeId: NodeId, term: number): boolean {
     const known = this.#nodes.get(nodeId);
@@ -172,7 +173,10 @@ export class BootMemory {
     return false;
   }
 
-  /** Records that a peer has stored the committed log entries up to `index`. The next `flush` saves this to disk. */
+  /**
+   * Remembers that a peer has stored the committed log entries up to `index`. If the peer later restarts without them, its
+   * data folder was rolled back. The next `flush` saves the index to disk.
+   */
   noteIndex(nodeId: NodeId, index: number): void {
     const known = this.#nodes.get(nodeId);
     if (known === undefined || known.index >= index) return;
@@ -212,8 +216,8 @@ export class BootMemory {
   }
 
   /**
-   * Called at a clean shutdown. Durably records where the Raft log ends, so that the next start can detect a log that was
-   * rolled back. Does nothing while another write is in progress.
+   * Called at a clean shutdown. Durably records where the Raft log ends. If the log ends earlier at the next start, it was
+   * rolled back. Does nothing while `flush` is still writing the file.
    */
   writeEnd(): void {
     if (this.#isWriting || this.#lastBatch() <= this.#logBatch) return;
@@ -267,7 +271,10 @@ function encodeSlot({ write, logBatch, nodes }: Slot): Bytes {
   return writer.take();
 }
 
-/** Decodes one of the two copies (slots) in the file `admitted`. Returns undefined if it is blank or torn. */
+/**
+ * The file `admitted` has two slots, each with a version of its data. Decodes one slot. Returns undefined if the slot was
+ * never written, or if its checksum is wrong, for example after a crash during the write.
+ */
 function decodeSlot(path: string, bytes: Bytes): Slot | undefined {
   if (bytes.length < slotBytes || readU32(bytes, 0) !== magic) return undefined;
   if (crc32(bytes.subarray(8), magic) !== readU32(bytes, 4)) return undefined;

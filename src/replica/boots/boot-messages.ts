@@ -129,7 +129,7 @@ function readList<Item>(reader: ByteReader, read: () => Item): Item[] {
 
 const noBoot: Boot = { number: 0, id: noId };
 
-/** Shortens a text that takes more than `helloTextBytesMax` bytes. A character takes up to four bytes. */
+/** Cuts a long text so that it fits into `helloTextBytesMax` bytes. To be safe, the cut assumes 4 bytes per character. */
 function shortened(text: string): string {
   return Buffer.byteLength(text) <= helloTextBytesMax ? text : text.slice(0, helloTextBytesMax / 4);
 }

@@ -1,33 +1,36 @@
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 
-/** A member keeps this record for each peer. The record shows whether the peer runs on a rolled-back data folder. */
+/**
+ * The facts that a member remembers about a peer. If the peer restarts with an older state than this, its data folder was
+ * rolled back.
+ */
 export interface Remembered {
   /**
-   * The peer's latest boot (process start) that passed this member's checks. The latest one is enough: a data folder keeps a
-   * list of its boots, and a list with this boot also has the earlier ones.
+   * The peer's latest boot (process start) that passed this member's checks. A data folder lists all its boots in order. If
+   * the peer's folder still lists this boot, it also lists the earlier ones. So the member need not remember those.
    */
   readonly admitted: Boot | undefined;
-  /** The peer's latest boot as recorded in the replicated state. */
+  /** The latest start of the peer's process that the cluster has recorded in its replicated state. */
   readonly replicated: Boot | undefined;
   /** The highest term in which the peer voted, campaigned, led or accepted entries, as far as this member knows. */
   readonly term: number;
-  /** All log entries up to this index are committed, and the peer has acknowledged them. */
+  /** The peer has acknowledged the committed entries up to this index. So it must still have them after a restart. */
   readonly index: number;
 }
 
 export type BootProblem =
   /** A member remembers `boot`, a start of the peer's process, but the peer's data folder has no record of that start. */
   | { readonly kind: "boot"; readonly boot: Boot }
-  /** The peer's term or log index has gone backwards: it was `remembered` before, but only `found` after a restart. */
+  /** The peer has lost data. It once had the term or log index `remembered`, but restarted with the lower value `found`. */
   | { readonly kind: "term"; readonly remembered: number; readonly found: number }
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Compares a peer's handshake (`start`) with a member's records of that peer. Returns a problem if they show that the peer's
- * data folder is a copy or was rolled back, otherwise undefined.
+ * Detects that a peer's data folder is a copy or was rolled back. Returns the problem, or undefined. Example: the peer
+ * started with term 5 (`start`), but a member saw it vote in term 7 before that (`remembered`).
  *
- * `start` has the term and log index with which the peer's process started. If the member has already accepted this process,
- * its records may be newer than `start`. So in that case a lower term or index is no problem.
+ * If the member has already accepted this same process, term and log index are not compared. They may have grown since the
+ * process started.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;
@@ -39,7 +42,10 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
   return undefined;
 }
 
-/** Returns the earlier boots (process starts) that a peer's data folder must list. A missing one shows a rollback. */
+/**
+ * A data folder records each boot (process start) of its server. Returns the earlier boots of a peer that a member
+ * remembers. If the peer's folder lacks one of them, the folder is a copy or was rolled back.
+ */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
   for (const boot of [admitted, replicated])
@@ -48,7 +54,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** Whether `other` is the same process start as `own`, or an earlier one. */
+/** A data folder lists all starts (boots) of its server. Returns whether a list that ends with `own` can contain `other`. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

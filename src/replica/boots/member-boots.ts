@@ -29,29 +29,31 @@ export interface MemberBootsOptions {
   /** Returns a node's name for messages: its `host:port` if it is a member, otherwise its node id. */
   readonly nameOf: (nodeId: NodeId) => string;
   readonly links: ProcessLinks;
-  /** Called when a peer's new process has passed all checks. From now on this node accepts its Raft messages. */
+  /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
   readonly log: (level: "warn" | "info", line: string) => void;
   readonly failed: (error: KvraftError) => void;
 }
 
 /**
- * To avoid repeating a notice or a log line, this node keeps sets of peer ids. Each set holds at most this many ids. Without
- * a limit, processes with invented node ids could fill the memory or flood the log.
+ * Some warnings are logged or sent only once per peer, so this node keeps sets of the peers that it has handled. This is the
+ * maximum size of each set. Without a limit, processes with invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
-/** A refused process has this many milliseconds to read the reason before its connections are closed. */
+/**
+ * When this node refuses a peer's process, it sends the reason. It waits this many ms before it disconnects that process.
+ */
 const hangUpAfterMs = 100;
 /**
- * This node remembers the log index that each peer has acknowledged, to detect a peer that was rolled back. It saves these
- * indexes once in this many ticks. Saving more often would slow down the syncs of the Raft log.
+ * This node records the log index that each peer has acknowledged, so it can notice if the peer later loses entries. This is
+ * the number of ticks between two saves of these records. More frequent saves would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 
 /**
- * Protects Raft from members that run on a copied or rolled-back data folder and may have forgotten votes or entries.
- * Raft messages pass through `mayStep` and `maySend`, which drop or delay them. If the other members find that this
- * node's own folder was rolled back, this class stops the node.
+ * A member that runs on a copy or an older version of its data folder may have forgotten votes or entries. That makes Raft
+ * unsafe. So this class checks each incoming (`mayStep`) and outgoing (`maySend`) Raft message, and may drop or delay it. If
+ * the other members find that this node's own folder is outdated, this class stops the node.
  */
 export class MemberBoots {
   /**
@@ -61,19 +63,22 @@ export class MemberBoots {
   readonly start: ProcessStart;
   readonly #options: MemberBootsOptions;
   readonly #admission: Admission;
-  /** Members that refuse this process, with their reasons. */
+  /** The peers that refuse this node because its data folder seems to be copied or rolled back, with their error texts. */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
-  /** The peer processes, by boot id, that this node has refused and has already notified of the reason. */
+  /** When this node refuses a peer's process, it sends the reason. This set holds the boot ids to which it has sent one. */
   readonly #toldProcesses = new Set<string>();
-  /** When a peer says that it refuses this process, this node logs a warning, but only once. This set holds those peers. */
+  /** The peers that have said that they refuse this process. Used to log only one warning for each of them. */
   readonly #refusalNotices = new Set<NodeId>();
-  /** Rate-limited loggers for warnings and for information, so that forged handshakes cannot flood the log. */
+  /** Forged handshakes could flood the log. So warnings and informational lines (`#news`) both have a rate limit. */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /** The term in which `#propose` last completed. A leader must run it again in each new term. */
+  /**
+   * In each term, the leader must record the latest process start of each member in the log. This field holds the last term
+   * in which this node did that.
+   */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -101,8 +106,8 @@ export class MemberBoots {
   // ---- connections ----
 
   /**
-   * Called when a peer's process connects. If its data folder is known to be a copy or rolled back, returns the refusal to
-   * send. Otherwise returns undefined, and the caller must report the connection with `met`.
+   * Called when a peer connects. Returns a refusal if this node already knows that the peer's data folder is a copy or was
+   * rolled back. Otherwise returns undefined. The caller must then call `met`, which starts to check the peer's folder.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -128,10 +133,13 @@ export class MemberBoots {
     else this.#admission.heard(from, bootId, message);
   }
 
-  /** Called when a peer has accepted this node's outgoing connection. Returns false if the caller must close it. */
+  /**
+   * Called when a peer has accepted a connection from this node. Returns false if the caller must close the connection: the
+   * peer is still forming the cluster, or this node has already told the peer's process that it is refused.
+   */
   answered(nodeId: NodeId, start: ProcessStart | undefined): boolean {
     this.#refusedBy.delete(nodeId);
-    // A handshake without `start` means that the peer is still forming the cluster. Disconnect, and dial again later.
+    // A peer that is still forming the cluster sends no `start`, so it cannot be checked yet. Disconnect, and retry later.
     if (start === undefined) return false;
     const refusal = this.refusalOf(nodeId, start.boot.id);
     if (refusal === undefined) this.met(nodeId, start);
@@ -169,8 +177,9 @@ export class MemberBoots {
    * Returns true if a received message may go to Raft now. Returns false in two cases:
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
-   * - The message grants a vote or acknowledges entries, and the sender's term is not on this node's disk yet. This node
-   *   saves the term, and then calls `later`. With the saved term, it can detect a rollback of the sender's data folder.
+   * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node writes
+   *   the term to disk, and then passes the message to `later`. If the sender ever restarts with a lower term, this node
+   *   knows that the sender's data folder was rolled back.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -191,11 +200,10 @@ export class MemberBoots {
   }
 
   /**
-   * Returns true if `message` may be sent now. Otherwise returns false, and passes the message to `later` when the wait is
-   * over.
+   * Returns true if `message` may be sent now. Returns false if a disk write must finish first, and calls `later` after it.
    *
-   * Before this node grants a vote or acknowledges entries, it must save the receiver's term to disk. If the receiver later
-   * restarts with a lower term, this node then knows that the receiver's data folder was rolled back.
+   * Before this node votes for a peer or acknowledges its entries, it saves that peer's term to disk.
+   * If the peer ever restarts with a lower term, this node knows that the peer's data folder was rolled back.
    */
   maySend(message: Message, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
@@ -207,10 +215,9 @@ export class MemberBoots {
   // ---- Periodic work ----
 
   /**
-   * Called after each turn of the driver's loop. A leader records how far each follower has acknowledged the log.
-   *
-   * The replicated state lists the members' process starts (boots). If that list has changed, this node checks again whether
-   * a peer's data folder was rolled back.
+   * Called after each run of the Raft driver. Does two things to detect peers with a rolled-back data folder:
+   * - On a leader, records how far each follower has acknowledged the log.
+   * - If the replicated list of process starts (`machine.boots`) has changed, checks the peers against the new list.
    */
   turn(): void {
     const { raft, machine } = this.#options;
@@ -225,13 +232,15 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues to check whether newly started peers have a rolled-back data folder. Saves this
-   * node's records of its peers. When needed, a leader also writes each member's latest start to the Raft log.
+   * Called several times a second. Continues to check restarted peers for a rolled-back data folder. Also saves the facts
+   * that future checks need: this node's records of its peers go to disk, and a leader writes each member's latest start to
+   * the Raft log.
    */
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
-    // The leader records the latest process start of each member: once per term, and when it accepts a peer's new process.
+    // If the replicated state lacks the latest process start of a member, the leader proposes it. The leader checks this
+    // once per term, and again when a peer's new process has passed the checks.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -264,16 +273,16 @@ export class MemberBoots {
     const { links, admitted, driver, isMember } = this.#options;
     // Log this only for members. Otherwise a process with invented node ids could flood the log.
     if (isMember(nodeId)) this.#news.tell(`admitted start ${boot.number} (${boot.id}) of node ${nodeId}`);
-    // Close any connections to the peer's previous processes. Nothing is sent on them any more, so this node might never
-    // notice that they are dead.
+    // If the peer has restarted, connections to its old process may still be open. Close them now. This node sends nothing
+    // on them any more, so it might never notice that they are dead.
     links.hangUp(nodeId, (id) => id !== boot.id, "the node has started again");
     admitted(nodeId, boot.id);
     driver().schedule();
   }
 
   /**
-   * Proposes a command that records each member's latest admitted boot (process start). With this record, even a node that
-   * joins later can detect that a member's data folder was rolled back.
+   * Proposes a log entry with each member's latest process start (boot) that this leader has accepted. A data folder that
+   * lacks this start was rolled back. Through the log, even a node that joins later can detect such a folder.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;
@@ -311,8 +320,8 @@ export class MemberBoots {
   }
 
   /**
-   * Tells a peer's process why this node refuses it, and then disconnects that process. The peer may be unable to ask for
-   * the reason itself, because it may know only an old address of this node.
+   * This node has refused a peer's process. Sends it the reason, and then disconnects it. The peer would also learn the
+   * reason by dialling this node, but it may not know this node's current address.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
     const { clock, links } = this.#options;
@@ -324,7 +333,7 @@ export class MemberBoots {
     );
   }
 
-  /** Logs that the peer `by` refuses this process. Takes no action, because the peer's message could be forged. */
+  /** The peer `by` says that it refuses this node's data folder. The message could be forged, so this node only logs it. */
   #noteRefusalNotice(by: NodeId, text: string): void {
     const { log, nameOf } = this.#options;
     if (

@@ -7,8 +7,8 @@ import { type BootMessage, encodeBootMessage } from "./boot-messages.ts";
 /** The connections that other nodes have dialled to this node. */
 export interface AcceptedPeers {
   /**
-   * Sends a message on the incoming connection from the peer process that `nodeId` and `bootId` identify. Returns false if
-   * there is no such connection, or its queue is full.
+   * Sends a message to a peer, on a connection that the peer has opened. `bootId` selects one process of that peer: each
+   * start has a new id. Returns false if there is no such connection, or its send queue is full.
    */
   readonly tellAcceptedPeer: (
     nodeId: NodeId,
@@ -18,15 +18,15 @@ export interface AcceptedPeers {
   ) => boolean;
   readonly isAcceptedPeer: (nodeId: NodeId, bootId: string) => boolean;
   /**
-   * Closes the incoming connections from each process of `nodeId` whose boot id satisfies `matches`. `text` is the
-   * reason.
+   * Closes each incoming connection from `nodeId` for which `matches(bootId)` is true. `bootId` identifies the process that
+   * opened the connection. `text` is the reason for closing.
    */
   readonly hangUp: (nodeId: NodeId, matches: (bootId: string) => boolean, text: string) => void;
 }
 
 /**
- * Sends messages to one process of a peer, over an incoming or outgoing connection. The boot id identifies the process. This
- * works even before this node has checked the process and accepts its Raft messages (admission.ts).
+ * Two processes may claim the same node id. This class sends a message to exactly one of them, chosen by its boot id.
+ * It uses an incoming or outgoing connection. The process need not have passed the checks in admission.ts.
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;

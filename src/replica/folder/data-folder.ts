@@ -54,7 +54,7 @@ export class DataFolder {
   readonly #config: ServerConfig;
   readonly #report: (line: string) => void;
   #log: Persister | undefined;
-  /** Called when the file `admitted` (what this node remembers of other nodes) cannot be written. */
+  /** Called when `memory` cannot write its file. That file records the last known start, term and log index of each peer. */
   failed: (error: Error) => void = () => {};
 
   constructor(env: Env, config: ServerConfig, identity: Identity, report: (line: string) => void) {
@@ -78,8 +78,8 @@ export class DataFolder {
   /**
    * Opens and verifies the Raft log. Later calls return the same log.
    *
-   * The store must already be durable up to the entry `applied`: to make room on a full disk, this call may drop the log up
-   * to that entry.
+   * If the disk is full, this call may delete the log entries up to `applied` to make room. So the store must already have
+   * synced their changes to disk.
    */
   openLog(owner: LogOwner, applied: Applied = { index: 0, term: 0 }): Persister {
     const { segmentBytes, logTailEntries, logTailBytes } = this.#config.limits;
@@ -214,8 +214,8 @@ export function openDataFolder(
     const identity = isStarted(found) ? found : startPrepared(env, config, found);
     removeLeftovers(env, dataDir, identity, report);
     if (identity.state !== "formed" && identity.state !== "joined") createBoots(env.disk, dataDir);
-    // The previous process may have crashed between renaming a file and syncing the folder. Sync now, so that a power cut
-    // cannot undo what this process has read and will report to its peers.
+    // The previous process may have renamed a file and crashed before it synced the folder. A power cut could still undo
+    // that rename. Sync now, before this process reports the file's contents to its peers.
     env.disk.syncFolder(dataDir);
     return new DataFolder(env, config, identity, report);
   }
@@ -304,8 +304,8 @@ function removeLeftovers(
 }
 
 /**
- * Assigns a node id when a server first starts on a folder restored from a backup. The restore itself assigns none, so
- * that copies of the restored folder become different nodes.
+ * A folder that was restored from a backup has no node id yet. This function creates and saves one at the first start.
+ * So if an operator copies the folder before that start, each copy becomes a different node.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
   const identity = aloneIdentity(place, newId(env) as NodeId, origin);
@@ -355,11 +355,11 @@ function checkHasLog(disk: Disk, dataDir: string): void {
 }
 
 /**
- * Checks the data folder of a server started with `--join`:
+ * Checks the data folder of a server started with `--join`. Throws if the folder is meant for a new cluster: the server has
+ * begun to form one, or a backup was restored to form one.
  *
- * - If the folder already belongs to a cluster, the server ignores `--join`. So all servers can share one command line. A
- *   server that helped to form the cluster logs a note, because the operator may have meant another cluster.
- * - Otherwise throws if the server has begun to form a new cluster, or if the folder was restored from a backup.
+ * If the folder already belongs to a cluster, `--join` is ignored, so that all servers can share one command line. If this
+ * server helped to form that cluster, it logs a note, because the operator may have meant another cluster.
  */
 function checkMayJoin(
   dataDir: string,

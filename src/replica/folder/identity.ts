@@ -52,7 +52,7 @@ export interface Origin {
   readonly checksum: string;
   /** The addresses of the new cluster's servers, as configured when the backup was restored. */
   readonly servers: string;
-  /** The feature level of the backup. A server that does not support it must not start on the folder. */
+  /** The feature level of the backup. A server may start on the restored folder only if it supports this level. */
   readonly level: number;
 }
 
@@ -67,7 +67,7 @@ export interface Identity<State extends FolderState = FormationState> {
   readonly origin: Origin | undefined;
 }
 
-/** Like `Identity`, but also covers a folder restored from a backup, on which no server has started yet. */
+/** An `Identity` that also allows the states `restoring` and `prepared`. Only a folder made from a backup has them. */
 export type FolderIdentity = Identity<FolderState>;
 
 const fileName = "identity";
@@ -80,7 +80,7 @@ const states: readonly (FolderState | undefined)[] = [
   "restoring",
   "prepared",
 ];
-/** The maximum size of `Origin.servers` in bytes: enough for a hundred servers with long names. */
+/** A folder restored from a backup stores a list of servers of at most this many bytes. A hundred long names fit. */
 const textBytesMax = 32_768;
 
 export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): Identity {
@@ -99,7 +99,7 @@ export function unstartedIdentity(
   return { state, place, nodeId: noId as NodeId, clusterId: noId, members: noMembers, origin };
 }
 
-/** Whether a server has started on the folder, so that it has a node id. */
+/** Whether a server has ever started on this data folder. A folder made from a backup has no node id until then. */
 export function isStarted(identity: FolderIdentity): identity is Identity {
   return identity.state !== "restoring" && identity.state !== "prepared";
 }

@@ -16,8 +16,8 @@ export interface HistoryCompactionOptions {
   /** The limits on how many old revisions are kept. Do not cache them: they may change while the server runs. */
   readonly history: History;
   /**
-   * While disk usage stays over the quota, compaction uses 0 for `history.revisions`, the number of old revisions to keep.
-   * Deleting keys then frees disk space soon.
+   * `staysExceeded` is true if disk usage has been over the quota for some time. The leader then discards old revisions
+   * early, as if the setting `history.revisions` were 0. This frees the space of deleted keys sooner.
    */
   readonly quota?: { readonly staysExceeded: boolean };
   readonly machine: StateMachine;
@@ -27,18 +27,21 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/** The leader looks for old revisions to discard this many times in each `History.leastMs`, which is one minute. */
+/** The leader looks for old revisions to discard every 5 s: `History.leastMs` (one minute) divided by this number. */
 const looksPerLeast = 12;
 /**
- * Compaction waits for clients that still read an old revision. It waits at most this many times `History.leastMs`, which
- * gives ten minutes.
+ * If clients still read an old revision, the leader delays discarding it. This is the longest delay, in units of
+ * `History.leastMs` (one minute).
  */
 const heldLeasts = 10;
-/** If the history grows to this many times its size limit, the leader compacts even revisions that clients still read. */
+/**
+ * While clients read old revisions, the leader delays the compaction of those revisions. The history may then exceed its
+ * size limit, but only by this factor.
+ */
 const heldBytesFactor = 2;
 /**
- * A new leader does not know which revisions the clients are reading until they reconnect. So at first it treats all
- * revisions as in use. This phase lasts `newLeaderLeasts * History.leastMs`, which is 30 s.
+ * A new leader does not know which revisions the clients are reading until they reconnect. So for its first 30 s, it treats
+ * all revisions as in use. The constant gives this time as a fraction of `History.leastMs` (one minute).
  */
 const newLeaderLeasts = 0.5;
 
@@ -61,7 +64,7 @@ export class HistoryCompaction {
   #leading = { term: 0, sinceMs: 0 };
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
-  /** The last memtable flush that `#freeSpace` requested: the oldest readable revision at that moment, and the time. */
+  /** At `atMs`, this class last requested a memtable flush. The flush lets the store free the history before `revision`. */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: HistoryCompactionOptions) {
@@ -71,8 +74,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Adds `revisionInUse` to an outgoing heartbeat reply: the oldest revision that this node's clients are reading. This asks
-   * the leader to keep that revision. At feature level 1 the field does not exist, and the method does nothing.
+   * Clients of a follower may still read old revisions. Adds the oldest such revision to the follower's heartbeat reply.
+   * This asks the leader to keep that revision. Does nothing at feature level 1, where the reply has no such field.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;
@@ -114,7 +117,10 @@ export class HistoryCompaction {
     }
   }
 
-  /** Logs a failed read of the store, unless it repeats the last failure. The node keeps running. Rethrows other errors. */
+  /**
+   * If the store cannot be read, the node logs the error and keeps running. It does not log the same error twice in a row.
+   * Any other kind of error is thrown again.
+   */
   #cannotRead(error: unknown): void {
     if (!(error instanceof KvraftError || error instanceof DecodeError)) throw error;
     if (error.message === this.#problem) return;
@@ -123,8 +129,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * After a history compaction, the store can free the old values only once a flush has saved the new `compactRevision`. An
-   * idle store rarely flushes, so this method requests a flush, at most once in `history.leastMs`.
+   * Requests a memtable flush after old revisions were discarded, at most once per `history.leastMs`. The store can free
+   * their disk space only after a flush has saved the new `compactRevision`. An idle store rarely flushes by itself.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;
@@ -156,8 +162,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Returns one revision per follower: the oldest one that its clients still read. Skips a follower that has not reported
-   * for `History.leastMs` (one minute), because it may have stopped or left the cluster.
+   * Each follower reports the oldest revision that its clients still read. Returns these revisions.
+   * Ignores a report older than `history.leastMs` (one minute), because its sender may have stopped or left the cluster.
    */
   #followersInUse(): number[] {
     const { raft, clock, history } = this.#options;

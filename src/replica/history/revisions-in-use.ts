@@ -1,6 +1,9 @@
 import type { Clock } from "../../env/clock.ts";
 
-/** `RevisionsInUse` divides its sliding time window into this many buckets. */
+/**
+ * A revision counts as in use for some time after a read. That time is split into this many periods. `RevisionsInUse`
+ * remembers only the lowest revision of each period.
+ */
 const parts = 8;
 
 /**
@@ -11,13 +14,13 @@ export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #partMs: number;
   /**
-   * A ring buffer with one slot for each period of `#partMs`. A slot holds the lowest revision that clients read in its
-   * period, or Infinity if they read none.
+   * Time is divided into periods of `#partMs` ms. This ring buffer has one slot for each recent period. The slot holds the
+   * lowest revision that clients read in that period, or Infinity if they read nothing.
    */
   readonly #lowest = new Float64Array(parts).fill(Number.POSITIVE_INFINITY);
   #part = 0;
 
-  /** A revision is in use for about `useMs` milliseconds after it was read. */
+  /** After a client reads at a revision, that revision counts as in use for about `useMs` ms. This delays its compaction. */
   constructor(clock: Pick<Clock, "monotonicMs">, useMs: number) {
     this.#clock = clock;
     this.#partMs = useMs / parts;

@@ -5,19 +5,19 @@ import { peerAddressIn } from "./profile.ts";
 
 /** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
-  /** The member's old address. This `Note` applies only while the list of members still has that address. */
+  /** The outdated address, as the list of members shows it. Once the list shows another address, this note is ignored. */
   readonly listed: string;
   readonly address: string;
   /**
-   * Set after the member was not found at `address`. This node does not try that address again before this time
-   * (monotonic clock, in ms).
+   * Undefined while this node uses `address`. If it fails to reach the member there, it goes back to the old address, and
+   * ignores `address` until this time (monotonic ms).
    */
   readonly notBeforeMs: number | undefined;
 }
 
 /**
- * If a member is not found at its new address, this node ignores that address for this many ms. Otherwise this node would
- * keep switching between the old address and the new one.
+ * If a dial to a member's new address fails, this node goes back to the address in the list of members. It then ignores the
+ * new address for this many ms. Otherwise it would keep switching between the two.
  */
 const retryAfterMs = 5_000;
 
@@ -41,7 +41,7 @@ export class AddressBook {
     return note?.notBeforeMs === undefined ? (note?.address ?? listed) : listed;
   }
 
-  /** Records that the member was found at this address. Returns whether the address to dial has changed. */
+  /** Called when this node learns that `member` listens at `address`. Returns true if this changes the address to dial. */
   found(member: Member, address: string): boolean {
     if (address === this.addressOf(member)) return false;
     const note = this.#noteOf(member);
@@ -53,7 +53,10 @@ export class AddressBook {
     return true;
   }
 
-  /** Records that a dial did not find the member at this address. Returns whether the address to dial has changed. */
+  /**
+   * Call when a dial to `address` did not reach the member. If that was the member's new address, goes back to the address
+   * in the list of members, and returns true.
+   */
   missed(member: Member, address: string): boolean {
     const note = this.#noteOf(member);
     if (note === undefined || note.notBeforeMs !== undefined || note.address !== address) return false;

@@ -23,8 +23,8 @@ export class KnownMembers {
   /** The members in the last configuration entry that was applied. This configuration is committed. */
   #applied: Members = noMembers;
   /**
-   * The leader that is sending this node a snapshot, if that leader is missing from this node's outdated list of members.
-   * This node must dial it anyway, because the current list arrives only with the snapshot.
+   * The sender of a snapshot, as an extra peer to dial. A node that is far behind may not have the leader in its list of
+   * members. It must still dial the leader to fetch the snapshot, which contains the newer list.
    */
   #source: PeerAddress | undefined;
 
@@ -76,7 +76,9 @@ export class KnownMembers {
     return this.#applied.removed.map(({ nodeId }) => nodeId).filter((nodeId) => !wasRemoved(before, nodeId));
   }
 
-  /** Makes this node also connect to `source`, the sender of a snapshot. Returns whether its id or its address is new. */
+  /**
+   * Adds the sender of a snapshot to the peers to dial. Returns true if its id or address differs from the last sender's.
+   */
   dialSource(source: PeerAddress): boolean {
     const isNew = this.#source?.nodeId !== source.nodeId || this.#source.address !== source.address;
     this.#source = source;
@@ -84,8 +86,8 @@ export class KnownMembers {
   }
 
   /**
-   * Forgets the snapshot's sender, which `dialSource` added to the peers to dial. Call after the snapshot is installed. From
-   * then on, the snapshot's list of members says which peers to dial.
+   * Undoes `dialSource`. Call it after a snapshot is installed. From then on, this node dials the snapshot's sender only if
+   * the sender is in the list of members.
    */
   forgetSource(): void {
     this.#source = undefined;

@@ -95,8 +95,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Whether the peer has announced an address other than `address`. If so, a failed dial to `address` does not mean that
-   * the peer has exited.
+   * Whether the peer has told this node that it listens somewhere other than `address`. Such a peer may still be running,
+   * even if nothing listens at `address`.
    */
   hasMoved(nodeId: NodeId, address: string): boolean {
     const announced = this.#options.announcedAddress(nodeId);
@@ -122,11 +122,10 @@ export class MemberAddresses {
   }
 
   /**
-   * A member that is not connected may have moved. Returns the addresses at which to search for it, or none if all members
-   * are connected.
+   * Returns the addresses at which to search for members that may have moved. Returns none if all members are connected.
    *
-   * The addresses come from the settings and the member list. This node skips its current address, and those that it already
-   * dials. It does not skip its former address, because another member may have moved there.
+   * The result has all addresses from the settings and the member list, except this node's current address and those that it
+   * already dials. This node's former address may be included, because another member may use it now.
    */
   #places(): readonly Address[] {
     const { members, listed, nodeId, isMet } = this.#options;

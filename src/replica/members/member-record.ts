@@ -31,7 +31,9 @@ export type MemberRole = "voter" | "incoming" | "outgoing" | "learner";
 export interface MemberRecord extends Profile {
   readonly nodeId: NodeId;
   readonly role?: MemberRole;
-  /** The encoded fields that only a newer build knows. This build writes them back unchanged. */
+  /**
+   * A newer kvraft version may add fields that this version cannot decode. They are kept here, and written back unchanged.
+   */
   readonly laterFields?: Bytes;
 }
 

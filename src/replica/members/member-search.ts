@@ -8,21 +8,21 @@ import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
 export interface MemberSearchOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
-  /** Returns the addresses to probe for members that may have moved. Empty while all members are connected. */
+  /** An unreachable member may have moved. Returns the addresses to try, or none while all members are connected. */
   readonly places: () => readonly Address[];
   /** Called when a node of this cluster has answered at this address. */
   readonly met: (nodeId: NodeId, address: string) => void;
 }
 
-/** To find members that have moved, this node dials all addresses from `places`. It repeats that at this interval, in ms. */
+/** An unreachable member may have a new address. This node tries all candidate addresses at this interval, in ms. */
 const everyMs = 500;
 
 /**
- * Searches for the new addresses of unreachable members. For example, if all members have moved at once, only the
- * configuration files have the new addresses.
+ * Finds members whose addresses have changed. If all members move at once, they cannot reach each other at the stored
+ * addresses. So this node tries other addresses, such as those in its configuration file.
  *
- * The search dials each candidate address, learns the node id from the handshake, and disconnects. It uses the handshake
- * for forming a cluster (purpose `form`), because every server answers that one with its node id.
+ * It dials each address, reads the node id from the handshake, and disconnects. The handshake has the purpose `form`
+ * (forming a cluster), because every server answers such a handshake with its node id.
  */
 export class MemberSearch {
   readonly #options: MemberSearchOptions;

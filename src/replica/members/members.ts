@@ -31,8 +31,8 @@ export interface Members extends Configuration {
 }
 
 /**
- * `Members.removed` keeps only this many of the most recently removed nodes. If a node that was removed earlier connects,
- * it is treated as unknown, and is not told of its removal.
+ * The cluster remembers this many removed nodes, so that it can tell them of their removal when they connect. It forgets the
+ * oldest first, and treats a forgotten node as unknown.
  */
 const removedMax = 64;
 const version = 4;

@@ -5,7 +5,7 @@ import { formatAddress } from "../../lib/address.ts";
 export interface Profile {
   /** `host:port` where clients find the node. */
   readonly address: string;
-  /** `host:port` where the other members find the node. If absent, they use `address`, as clients do. */
+  /** The `host:port` at which other members connect to this node. If absent, they use the same address as clients. */
   readonly peerAddress?: string;
   /** The highest feature level that the node supports. Absent for level 1. */
   readonly level?: number;

@@ -3,7 +3,7 @@ import type { NodeId } from "../../raft/types.ts";
 import type { DialFailureKind } from "../../rpc/dial.ts";
 import { type HelloReply, noId } from "../../rpc/hello.ts";
 
-/** The result of a dial. If a node accepted or refused the handshake, `kind` is "answer" and `reply` is set. */
+/** The result of an attempt to connect. If a node replied, even with a refusal, `kind` is "answer" and `reply` is set. */
 export interface DialResult {
   readonly kind: DialFailureKind;
   readonly reply?: HelloReply;
@@ -28,8 +28,8 @@ export class ExitDetector {
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
   /**
-   * The deadline (monotonic clock, in ms) for detecting the peer's exit after a lost connection. Undefined while no
-   * detection is in progress.
+   * After a lost connection, this node tries to find out whether the peer has exited. It gives up at this time
+   * (monotonic clock, in ms). Undefined while it is not trying.
    */
   #untilMs: number | undefined = undefined;
 
@@ -38,22 +38,22 @@ export class ExitDetector {
     this.#nodeId = nodeId;
   }
 
-  /** Starts the detection when a connection to the peer is lost. Then redial, and pass each result to `hasExited`. */
+  /** Call this when a connection to the peer is lost. Then redial the peer, and pass each dial's result to `hasExited`. */
   lost(): void {
     this.#untilMs = this.#clock.monotonicMs() + detectMsMax;
   }
 
   /**
-   * Called when the peer has dialled this node, which proves that its process runs. Cancels the detection, so that the
-   * late failure of an earlier dial is not mistaken for an exit.
+   * Called when the peer connects to this node. The peer is alive, so stop checking whether it has exited. An earlier
+   * attempt to reach the peer may still fail, but that must not count as an exit.
    */
   cameBack(): void {
     this.#untilMs = undefined;
   }
 
   /**
-   * Returns true when the result of this dial proves that the process of the peer has ended. Returns true at most once
-   * for each lost connection.
+   * Takes the result of an attempt to reconnect. Returns true if it proves that the peer's process has exited: the port is
+   * closed, or another node answers. Returns true at most once for each lost connection.
    */
   hasExited({ kind, reply }: DialResult): boolean {
     const untilMs = this.#untilMs;
@@ -71,7 +71,7 @@ export class ExitDetector {
 }
 
 /**
- * After a connection is lost, this node tries for this many ms to find out whether the peer's process has exited. More time
- * would not help: a reachable machine has responded by then, and the election timeout has passed.
+ * After a lost connection, this node has this many ms to detect that the peer's process has exited. The purpose is to start
+ * an election early. A later result is useless, because the normal election timeout has passed by then.
  */
 const detectMsMax = 1000;

@@ -26,8 +26,8 @@ export interface PeerOptions {
   /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
-   * Describes this start of the node: the boot number and id, and the term and last log index found on disk. Peers get it
-   * in each handshake, and use it to detect a rolled-back data folder.
+   * Identifies this run of the node's process, and has the term and last log index that it found on disk at startup.
+   * The node sends this in each handshake. Peers use it to detect that the data folder was replaced by an older copy.
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
@@ -40,8 +40,8 @@ export interface PeerOptions {
    */
   readonly message?: (from: NodeId, bootId: string, frame: Frame) => void;
   /**
-   * Called when the peer has accepted a connection that this node has dialled. Returns whether this node may use the
-   * connection. Without this callback, the node may always use it.
+   * Called when this node has dialled the peer, and the peer has accepted the handshake. Return true to use the connection,
+   * or false to close it. Default: true.
    */
   readonly met?: (nodeId: NodeId, reply: HelloReply) => boolean;
   /**
@@ -52,8 +52,8 @@ export interface PeerOptions {
   /**
    * Called when a peer refuses this node, because this node's data folder is a copy or was rolled back.
    *
-   * If the peer leads and has committed an entry in its term, `isFinal` is true. A single refusal with `isFinal` can stop
-   * this node.
+   * Normally this node stops only when a majority of the voters refuses it. If `isFinal` is true, one voter is enough.
+   * `isFinal` means that the peer is the leader and has committed an entry in its term.
    */
   readonly refusedBy?: (nodeId: NodeId, isFinal: boolean, text: string) => void;
   /**
@@ -74,8 +74,8 @@ export interface PeerOptions {
    */
   readonly removed?: (text: string) => void;
   /**
-   * Called when the peer refuses a connection because this node's build does not support the cluster's feature level. This
-   * node keeps dialling, so this may be called again. Never called while a method of `Peers` runs.
+   * Called when the peer refuses a connection because this node's software is too old for the cluster's feature level. This
+   * node keeps dialling, so the call may repeat. Never called from inside a method of `Peers`.
    */
   readonly tooOld?: (text: string) => void;
 }
@@ -97,7 +97,7 @@ export class Peer {
   readonly #ends: Record<PeerPurpose, ClientEnd>;
   /** For each connection, whether the handshake confirmed the expected node id. No message is sent before that. */
   readonly #isVerified: Record<PeerPurpose, boolean> = { control: false, bulk: false };
-  /** The random id (boot id) of the process that answered on each connection. */
+  /** For each connection, the boot id of the peer. The peer picks a new random boot id each time its process starts. */
   readonly #boots: Record<PeerPurpose, string> = { control: "", bulk: "" };
   readonly #exitDetector: ExitDetector;
   /** The last log line about this peer. The same line is not written twice in a row. */
@@ -130,14 +130,17 @@ export class Peer {
     return this.#mayUse(purposeOf(message));
   }
 
-  /** Whether the outgoing control connection leads to the peer process identified by `bootId`. */
+  /**
+   * Whether this node has an outgoing connection to the peer's process `bootId`. Only the `control` connection counts, not
+   * the one for log entries.
+   */
   isDialled(bootId: string): boolean {
     return this.#isVerified.control && this.#boots.control === bootId;
   }
 
   /**
-   * Sends a message at once to the peer's process with the id `bootId`. Works even before this node has checked that process
-   * for a copied or rolled-back data folder. Returns false if the process is not connected, or the send queue is full.
+   * Sends a message at once to the peer process `bootId`. Returns false if it is not connected, or the send queue is full.
+   * Raft messages require that the peer has passed the check of its data folder (admission.ts). This method does not.
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;
@@ -145,7 +148,10 @@ export class Peer {
     return true;
   }
 
-  /** Closes the established connections to the peer processes that `matches` selects. A `bootId` identifies a process. */
+  /**
+   * Each start of the peer's process has its own `bootId`. Closes each established connection for which `matches(bootId)` is
+   * true. `text` is the reason for closing.
+   */
   hangUp(matches: (bootId: string) => boolean, text: string): void {
     for (const purpose of ["control", "bulk"] as const) {
       if (!this.#isVerified[purpose] || !matches(this.#boots[purpose])) continue;
@@ -177,7 +183,7 @@ export class Peer {
 
   call(method: number, write: (body: ByteWriter) => void, timeoutMs: number): Promise<CallResult> {
     if (this.#mayUse("bulk")) return this.#ends.bulk.call(method, write, timeoutMs);
-    // Fail at once. `ClientEnd` would queue the request and send it to whichever node answers the next dial.
+    // There is no checked connection to the peer. Do not queue the request: a different node may answer the next dial.
     const text = `Cannot call ${this.#name}: node ${this.#nodeId} is not connected`;
     return Promise.resolve(notConnected(text));
   }
@@ -242,8 +248,8 @@ export class Peer {
     // Ignore the loss of a connection on which the peer's identity was not verified: such a connection was never in use.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // A lost control connection may mean that the peer's process has exited, so start the exit detector. Do not start it
-    // after a timeout (`wasSilent`): the cause may be a network partition.
+    // The peer's process may have exited. The exit detector finds this out from the next attempts to connect.
+    // Do not start it if the peer only stopped answering (`wasSilent`): the cause may be a network partition.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }
@@ -252,8 +258,8 @@ export class Peer {
     const isGone = purpose === "control" && this.#exitDetector.hasExited(failure);
     const { reply } = failure;
     this.#tell(failure.text);
-    // Report that the peer was not found at this address. There are two exceptions. A reply from the peer itself proves that
-    // the address is right. A connection that closes before any reply ("hang-up") proves nothing.
+    // The dial failed, so the peer may have moved: report the address as wrong. Do not report it if the peer itself replied.
+    // Also do not report it if the connection closed before any reply ("hang-up"), because that proves nothing.
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);

@@ -62,7 +62,7 @@ export class Peers {
     return this.#peers.get(message.to)?.send(message) ?? false;
   }
 
-  /** Whether the connection (control or bulk) that would carry this message to its receiver is ready for use. */
+  /** This node opens two connections to each peer. Returns true if the one for this kind of message is ready for use. */
   isConnected(message: Message): boolean {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
   }
@@ -72,25 +72,30 @@ export class Peers {
     return this.#peers.get(nodeId)?.isMet === true;
   }
 
-  /** Whether the outgoing connection for urgent messages leads to the peer process with the id `bootId`. */
+  /**
+   * Whether this node has an outgoing `control` connection to `nodeId`, and the process that answered has the id `bootId`.
+   */
   isDialled(nodeId: NodeId, bootId: string): boolean {
     return this.#peers.get(nodeId)?.isDialled(bootId) ?? false;
   }
 
   /**
-   * Sends a message at once to the process of `nodeId` that `bootId` identifies. Returns false if there is no outgoing
-   * connection to that process, or its queue is full.
+   * Sends a message at once to one process of the peer `nodeId`. Each start of the peer has its own `bootId`. Returns false
+   * if there is no outgoing connection to that process, or if the connection's queue is full.
    */
   tellProcess(nodeId: NodeId, bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     return this.#peers.get(nodeId)?.tellProcess(bootId, method, write) ?? false;
   }
 
-  /** Closes the outgoing connections to `nodeId` if the boot id of the connected process satisfies `matches`. */
+  /**
+   * Closes this node's outgoing connections to some processes of the peer `nodeId`. Each process has its own random id
+   * (`bootId`). `matches` returns true for the processes to disconnect.
+   */
   hangUp(nodeId: NodeId, matches: (bootId: string) => boolean, text: string): void {
     this.#peers.get(nodeId)?.hangUp(matches, text);
   }
 
-  /** Called when a peer has dialled this node, and so is running. Cancels any pending check of whether it has exited. */
+  /** Called when a peer has connected to this node. The peer is alive, so this node stops checking whether it exited. */
   cameBack(nodeId: NodeId): void {
     this.#peers.get(nodeId)?.cameBack();
   }

@@ -13,8 +13,8 @@ export class ClusterWatch {
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * Maps each unreachable peer to the time when it went missing, in monotonic ms. While no leader is known, the map also has
-   * an entry for that, with `#replica` as its key. After a warning, the time becomes Infinity to prevent a second warning.
+   * The start time of each current outage, in monotonic ms. Infinity means that the warning was already logged. The key is
+   * the unreachable peer. For the outage "no leader is known", the key is `#replica`.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

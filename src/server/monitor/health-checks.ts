@@ -12,8 +12,8 @@ export interface HealthCheck {
 }
 
 /**
- * /readyz fails if this node's data may be more than this many ms out of date. If two election timeouts are longer, they are
- * the limit instead.
+ * /readyz fails if this node's data may be too far out of date. The limit is this many ms or two election timeouts,
+ * whichever is longer.
  */
 const ageMsMax = 5_000;
 /** /livez fails once the log or the store has been stalled for this many ms, because a restart is then worth trying. */

@@ -58,8 +58,8 @@ export class Monitor {
   }
 
   /**
-   * Checks the node for stalls, and returns the node. Without this check, a health probe could miss an event loop stall
-   * that has just ended, because the periodic check may not have run yet.
+   * Updates the node's stall detector, and returns the node. Normally a timer updates the detector. But after the event loop
+   * was blocked, a health probe may run before that timer, and would miss the stall.
    */
   #checkedNode(): Node | undefined {
     const node = this.#options.node();
@@ -77,8 +77,8 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    // Report the offset only if the cluster's wall clock is usable. It must have been set (`wallOffsetMs` is not 0). And
-    // this node must be ready, because the clock stops while there is no leader.
+    // Compare this machine's clock with the cluster's wall clock only if the cluster's clock is set (`wallOffsetMs` is not
+    // 0) and running. It stops while there is no leader, so this node must be ready.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);

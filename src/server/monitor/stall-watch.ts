@@ -7,7 +7,8 @@ export type StallPart = (typeof stallParts)[number];
 /** The event loop, the log or the store is reported as stalled after this many ms without progress. */
 const stallMsMin = 1_000;
 /**
- * An event loop stall is detected only once it is over. It is then reported for this many ms, so that health probes see it.
+ * While the event loop is stalled, the server cannot answer health probes. So it reports the stall afterwards, for this
+ * many ms.
  */
 const loopStallShownMs = 3_000;
 
@@ -19,8 +20,8 @@ export interface StallWatchOptions {
 }
 
 /**
- * Reports stalls of the event loop, the Raft log and the store. It does not act on them: the Raft core gives up the
- * leadership by its own rules (raft/stalls.ts and `Raft.overslept`).
+ * Detects when the event loop, the Raft log or the store makes no progress. This class only reports such stalls. The Raft
+ * core decides separately whether a stalled leader steps down (raft/stalls.ts and `Raft.overslept`).
  */
 export class StallWatch {
   /**
@@ -28,7 +29,7 @@ export class StallWatch {
    */
   readonly stalledMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
   readonly counts: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
-  /** The total duration of all stalls so far, in ms, for the event loop, the log and the store. */
+  /** The total time, in ms, that the event loop, the log and the store have each spent in stalls (without progress). */
   readonly sumsMs: Record<StallPart, number> = { loop: 0, log: 0, store: 0 };
   readonly #options: StallWatchOptions;
   #checkedMs: number;
@@ -54,8 +55,8 @@ export class StallWatch {
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
     } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
-    // A blocked event loop delays the log write, even on a healthy disk. So count only the time since the loop resumed. But
-    // if the log was already stalled at the last check, count from the start of the write.
+    // Measure how long the current log write has taken. Leave out the time up to the last stall of the event loop: such a
+    // stall makes a healthy disk look slow. If the log was already reported as stalled, count the whole time.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);

@@ -8,9 +8,9 @@ import type { ConnectionInfo } from "../../service/connection-info.ts";
 import type { ServerSecurity } from "./server-security.ts";
 
 /**
- * Checks the credentials of a join request's sender. If they are insufficient, sends a refusal and returns true. Without
- * this check, anybody could join as a learner and receive all data, or change a member's address. Throws DecodeError if a
- * peer's request is malformed.
+ * If the sender of a join request lacks the credentials that this server requires, sends a refusal and returns true.
+ * Without this check, anybody could join and receive all data, or change a member's address.
+ * Throws DecodeError if a peer's request is malformed.
  */
 export function refusesJoin(
   security: ServerSecurity,

@@ -101,8 +101,8 @@ export class ServerSecurity {
   }
 
   /**
-   * Checks that a connection's credentials match the role and node id that it claims in its handshake. Returns an error
-   * message, or undefined if they do. The connection must already have passed `PortGuard`.
+   * A handshake claims a role and a node id. Returns an error message if the connection's credentials do not match that
+   * claim, and otherwise undefined. `PortGuard` must already have checked the connection's TLS and cluster key.
    */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
     if (role === "client") return this.#problemOfClient(connection);
@@ -112,8 +112,9 @@ export class ServerSecurity {
   }
 
   /**
-   * Checks that a peer's credentials allow it to register the node `nodeId` with the name and address in `profile`. Returns
-   * an error message, or undefined. To rename a member, the certificate must cover both the old and the new name.
+   * A peer asks to list the node `nodeId` as a member, with the name and address in `profile`. Returns an error text if the
+   * peer's credentials do not allow this, otherwise undefined. To rename a member, the peer needs a certificate that is
+   * valid for both the old and the new name.
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
     const certificate = this.#peerTls && connection.socket.certificate;

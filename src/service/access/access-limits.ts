@@ -8,7 +8,7 @@ export const signingKeyLifeMs = 24 * tokenLifeMs;
 export const hashesMax = 128;
 /** The maximum number of passwords that one IP address may queue for hashing, so that one attacker cannot fill the queue. */
 export const addressHashesMax = 16;
-/** Logins with the same user name and IP address are checked one at a time. At most this many may wait behind the first. */
+/** While the server checks a password, this many more logins with the same user name and IP address may wait for it. */
 export const followingLoginsMax = 64;
 /** This many consecutive wrong passwords cause no delay, because people mistype. Further ones throttle the logins. */
 export const freeFailures = 2;

@@ -44,8 +44,8 @@ export class AuditLog {
   }
 
   /**
-   * Rate-limits the audit records that anonymous clients can cause. Call it before writing such a record, and drop the
-   * record if the result is false.
+   * Anonymous clients could flood the audit log, so their records have a limit per second. Call this once before each such
+   * record. Returns true if the record may be written.
    */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;
@@ -66,8 +66,8 @@ export class AuditLog {
   }
 
   /**
-   * Returns a listener for the state machine. The listener logs each change to the users, and each denied command. It logs
-   * only selected fields, so that no password hash or signing key reaches the file.
+   * Returns callbacks for the state machine. They write each change of users or roles, and each denied command, to the audit
+   * log. They copy only selected fields, because a change may contain a password hash or a signing key.
    */
   listenerFor(users: Users): UsersListener {
     return {

@@ -25,7 +25,7 @@ export class Gate {
     return this.#users.meta.isEnabled;
   }
 
-  /** The permission revision: a counter that grows whenever users or roles change. */
+  /** The version number of the users and roles. It grows with each change to them. */
   get revision(): number {
     return this.#users.meta.revision;
   }
@@ -50,10 +50,13 @@ export class Gate {
     return isStranger && !isPermitted(request, noRights) ? this.#refuse(asker, request, noRights) : undefined;
   }
 
-  /** Returns the fields that identify the sender of a command. Call it right after `refusalOf` has permitted the command. */
+  /**
+   * Returns the fields that identify the sender of a command. They also state that the command has passed the check against
+   * the current permissions. So call this only right after `refusalOf` has permitted the command.
+   */
   authorOf(login: Login | undefined): Author {
-    // Authentication may be turned on before this anonymous command is applied. That is safe: `nobody` has
-    // `permissionRevision` 0, which is then outdated. So the state machine checks the permissions again.
+    // An anonymous command is safe even if authentication is turned on before the command is applied. `nobody` carries
+    // version 0 of the permissions. The state machine then sees that this version is old, and checks the command again.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,

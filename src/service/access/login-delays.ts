@@ -5,7 +5,7 @@ import { delayMsMax, delayMsMin, failureMemoryMs, failurePairsMax, freeFailures 
  * wait before its next attempt. Times are monotonic ms.
  */
 export class LoginDelays {
-  /** The number of failed logins and the time of the latest one, per (user, IP address) pair. Sorted by that time. */
+  /** For each pair of user and IP address: how many logins have failed, and when the last one did. Oldest `atMs` first. */
   readonly #failures = new Map<string, { readonly count: number; readonly atMs: number }>();
 
   /** Returns how many ms this (user, IP address) pair must wait before its next login attempt; 0 or less for no wait. */

@@ -12,8 +12,10 @@ import type { Replies, ReplyTo } from "../replies.ts";
 import type { Logins } from "./logins.ts";
 
 /**
- * Returns the login of a request, or undefined if the request is anonymous. A client's request has the login of its
- * connection. The request's header (`head`) can also name a user, but that counts only if a peer forwarded the request.
+ * Returns the login under which a request runs, or undefined if the request is anonymous.
+ * - A client's request uses the login of its connection. A user named in the request's header is ignored.
+ * - A peer's own request uses `clusterLogin`.
+ * - A request that a peer forwards for a client uses the user named in the header (`head`).
  */
 export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestHead): Login | undefined {
   if (context?.peer === undefined) return context?.login;
@@ -22,8 +24,8 @@ export function senderOf({ context }: Connection<ConnectionInfo>, head: RequestH
 }
 
 /**
- * For each RPC method, the request type that the permission check uses. The server refuses a method that is not listed. The
- * exceptions are reads, writes and watches: `KvService` checks their permissions.
+ * Maps an RPC method to its name in the permission check. Reads, writes and watches are not listed, because `KvService`
+ * checks them itself. The server refuses any other method that is missing here.
  */
 export const typesOfMethods: ReadonlyMap<number, PlainRequestType> = new Map([
   [method.isLeader, "is-leader"],
@@ -54,7 +56,7 @@ export function auditDetailsOf(
   return number === method.openSnapshot ? {} : undefined;
 }
 
-/** Connects `Logins` to kvraft's wire protocol (kv/users/user-messages.ts). */
+/** Decodes requests about logins and users (kv/users/user-messages.ts), passes them to `Logins`, and sends the replies. */
 export class LoginRequests {
   readonly #logins: Logins;
   readonly #replies: Replies;
@@ -105,5 +107,5 @@ export class LoginRequests {
   }
 }
 
-/** The memory charged to a connection for each pending login, in bytes. It is an upper bound. */
+/** A pending login takes at most this many bytes. They count towards the memory use of its connection. */
 const loginBytes = 4096;

@@ -95,15 +95,18 @@ export class Logins {
     });
   }
 
-  /** Calls `done` with the users and roles that `asker` may see. The answer is linearizable unless `isStale` is set. */
+  /**
+   * Calls `done` with the users and roles that `asker` may see. With `isStale`, this node answers at once from its own copy,
+   * which may be outdated. Otherwise the read is linearizable.
+   */
   view(asker: Asker, isStale: boolean, done: (view: UsersView | Problem) => void): void {
     const { service, users, checksPeers } = this.#options;
     const answer = (isCurrent: boolean) => {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // The rule `users-status` would treat an expired login as anonymous, but such a client must get an error. So check a
-      // client that has a login with the rule `status`, which refuses expired logins.
+      // A client without a login may make this request, but a client with an expired login must get an error. The request
+      // type `users-status` is always permitted. So if there is a login, check it as for `status`, which needs a valid one.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });
@@ -116,8 +119,8 @@ export class Logins {
   }
 
   /**
-   * Completes a password login by issuing a token. `user` is undefined if the name or password was wrong. Also refuses the
-   * login if the user was deleted or got a new password during the check.
+   * Called after a password check. Returns a new token, or a refusal. `user` is undefined if the name or password was wrong.
+   * The check takes time: if the user was deleted or got a new password meanwhile, the login is refused too.
    */
   #byPassword(user: User | undefined): Verdict {
     const { users, time } = this.#options;

@@ -5,7 +5,7 @@ import { type Bytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.t
 /** A "permission denied" message shows at most this many bytes of a key, so that the message fits into the error reply. */
 const shownBytesMax = 100;
 
-/** Describes the first missing permission of a denied request, for example `permission to write the key "a"`. */
+/** For a denied request, names the first permission that the user lacks. Example: `permission to write the key "a"`. */
 export function missingRight(request: Request, rights: Rights): string {
   let missing = "";
   const lacks = (text: string) => {

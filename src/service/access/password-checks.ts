@@ -40,7 +40,7 @@ const decoyHash = `$argon2id$v=19$m=19456,t=2,p=1$${"A".repeat(43)}$${"A".repeat
 export class PasswordChecks {
   readonly #clock: Clock;
   readonly #passwords: Passwords;
-  /** The queue of argon2id computations. The first one is running. */
+  /** The queue of password hashes (argon2id) to compute. Only the first job is running. */
   readonly #jobs: Job[] = [];
   /**
    * For each IP address and user name, only one password is checked at a time. Further login attempts wait here. Otherwise
@@ -53,8 +53,8 @@ export class PasswordChecks {
    */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
-   * Caches a fast, salted hash of each verified password, so that the next login can skip argon2id. A changed user gets a
-   * new `User` object, so the hash of an old password is never found.
+   * Checking a password with argon2id is slow. So after a successful check, this cache keeps a fast, salted hash of it.
+   * A password change replaces the `User` object, which is the cache key. So the cache never accepts an old password.
    */
   readonly #digests = new WeakMap<User, Bytes>();
 
@@ -93,9 +93,9 @@ export class PasswordChecks {
       return done(true);
     }
     if (!this.#hasRoomFor(host)) {
-      // The queue of password checks is full. A wrong password now gets "busy", which does not count as a failed login. The
-      // right password would still match the cached digest, so an attacker could guess without delays. Delete the digest to
-      // prevent that.
+      // The queue of slow password checks is full, so the answer is "busy". That does not count as a failed login. But the
+      // fast check above would still accept the right password. So an attacker could guess without any delay, and read
+      // "busy" as "wrong". To prevent that, delete the cached digest that the fast check uses.
       if (user !== undefined) this.#digests.delete(user);
       return done(busy);
     }

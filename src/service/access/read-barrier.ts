@@ -2,16 +2,16 @@ import { clusterLogin } from "../../kv/users/login.ts";
 import { type IndexRead, ownSource } from "../caller.ts";
 
 /**
- * Called when a `ReadBarrier` completes or fails. `isCurrent` is true if this node has applied every write that was
- * acknowledged before the barrier was requested.
+ * Called when this node stops waiting to catch up with the leader. If `isCurrent` is true, the node has applied every write
+ * that was acknowledged before the wait began. If it is false, the node's data may be stale.
  */
 export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
- * A linearizable read that returns no data. Logins and new watches wait for it, so that this node checks them against the
- * newest permissions. All that arrive in the same turn of the event loop share one barrier.
+ * Before this node checks a login or a new watch, it must have applied the newest permissions. To ensure that, it runs this
+ * linearizable read, which returns no data. Requests from the same turn of the event loop share one such read.
  *
- * The barrier fails if no leader answers, or if this node is far behind.
+ * The read fails if no leader answers, or if this node is far behind.
  */
 export class ReadBarrier implements IndexRead {
   readonly type = "index";

@@ -15,7 +15,7 @@ export class Strangers {
   readonly #clock: Clock;
   readonly #gate: Gate;
   readonly #replies: Replies;
-  /** When `sweep` first found each connection without a valid login, in monotonic ms. */
+  /** For each connection that has no valid login: the time at which the server first noticed this, in monotonic ms. */
   readonly #sinceMs = new WeakMap<Connection<ConnectionInfo>, number>();
   #sweptAtMs = Number.NEGATIVE_INFINITY;
 
@@ -25,7 +25,10 @@ export class Strangers {
     this.#replies = replies;
   }
 
-  /** Refuses a large, partly received request if the client must log in first. Returns true if the request was refused. */
+  /**
+   * Called when the first part of a large request has arrived. If the client must log in first, refuses the request and
+   * returns true. The server then need not keep the rest in memory.
+   */
   refuseLarge(replyTo: ReplyTo): boolean {
     const { connection } = replyTo;
     if (connection.context?.purpose !== "client") return false;

@@ -21,7 +21,10 @@ export interface ConfigurationChangesOptions {
 /** Proposes new configurations of the cluster to Raft. */
 export class ConfigurationChanges {
   readonly #options: ConfigurationChangesOptions;
-  /** The member list that `updateOwnProfile` last found up to date. The same list is not checked again. */
+  /**
+   * A leader checks that the member list has its current addresses, name and level (`updateOwnProfile`). This is the last
+   * list that passed, so the leader need not check it again.
+   */
   #checked: Members | undefined;
 
   constructor(options: ConfigurationChangesOptions) {
@@ -59,8 +62,8 @@ export class ConfigurationChanges {
    */
   leaveJoint(): void {
     const { raft, driver, members } = this.#options;
-    // Raft refuses configuration changes during a leadership transfer, so wait. After the transfer, the old or the new
-    // leader completes the change.
+    // During a leadership transfer, Raft would refuse the final configuration. The node that leads after the transfer
+    // proposes it.
     const mayChange = driver.isReady && raft.isSettled && !raft.isTransferring;
     if (mayChange && isJoint(members())) driver.changeConfiguration(encodeMembers(afterJoint(members())));
   }

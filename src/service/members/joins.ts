@@ -45,8 +45,8 @@ export class Joins {
   }
 
   /**
-   * Adds a new node as a learner, or stores the new addresses, name or supported feature level of a member. Answers when
-   * this is committed.
+   * Handles a join request. A new node becomes a learner. If the node is already a member, the leader updates its addresses,
+   * name and supported feature level. Replies with the cluster id once the list of members is committed.
    */
   join(replyTo: ReplyTo, nodeId: NodeId, profile: Profile, deadlineMs: number): void {
     const { members, replies, clusterId, raft } = this.#options;
@@ -75,8 +75,8 @@ export class Joins {
   /**
    * Returns why a join request is refused, or undefined if it is allowed.
    *
-   * If a new server has the address or name of an active member, it is refused: its configuration file is probably a copy.
-   * An existing member may move to another member's address, because the node id identifies a member.
+   * A new server must not use the address or name of an active member. Such a server probably runs with a copy of that
+   * member's configuration file. But an existing member may take another member's address: their node ids still differ.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
     const { members, raft } = this.#options;
@@ -107,9 +107,9 @@ export class Joins {
   }
 
   /**
-   * Returns why a member's address change is refused, or undefined if it is allowed. A connected member may change only to
-   * the address that it announced in its handshake. Without this rule, a server started from a copy of the member's data
-   * folder could displace the real member.
+   * A server asks to change the address of `member`. Returns a refusal if the member is connected and has announced a
+   * different address, otherwise undefined. The asking server may run on a copy of the member's data folder, and must not
+   * take the place of the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
     const announced = this.#options.announcedAddress(member.nodeId);
@@ -137,8 +137,8 @@ export function problemOfProfile({ address, peerAddress = address, name }: Profi
 }
 
 /**
- * A joining server wants an address or a name (`value`), but the member `owner` already has it. The error message uses the
- * words in `verb` (such as "is at") and `what` (such as "address").
+ * A conflict: a joining server wants an address or a name that a member already has. The fields fill in the error message
+ * "The member <owner> <verb> <value> ...; give this server another <what>".
  */
 interface Taken {
   readonly owner: NodeId;

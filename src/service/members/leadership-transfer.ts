@@ -34,8 +34,8 @@ export function transferLeadership(
     replies.refuse(replyTo, "ErrMembers", text);
     return true;
   };
-  // Called when this node has lost the leadership. If the client named no successor (`noId`), the request has succeeded.
-  // Otherwise the outcome is unknown, because a node other than `to` may lead now.
+  // Answers the client when this node stops leading. If the client accepts any successor (`to` is `noId`), the answer is OK.
+  // Otherwise the answer is "unknown", because this node does not know whether `to` has won the election.
   const lost = () =>
     to === noId
       ? replies.answer(replyTo, "OK")

@@ -21,7 +21,7 @@ export interface MemberProgress extends Profile {
   readonly role: string;
   /** The leader knows that the member has stored the log up to this index. */
   readonly match?: number;
-  /** The part of the leader's log after `match`: `lag` counts its entries, and `lagBytes` estimates its size. */
+  /** How far the member is behind the leader's log: in entries (`lag`), and in estimated bytes (`lagBytes`). */
   readonly lag?: number;
   readonly lagBytes?: number;
   /** Why a learner cannot become a voter yet. Undefined for a learner that has caught up, and for a voter. */

@@ -7,11 +7,16 @@ export interface PendingRequest {
   readonly replyTo: ReplyTo;
   readonly deadlineMs: number;
   /**
-   * Polled while the request waits. Returns false to keep waiting. Returns true after it has sent the reply, or has queued a
-   * new `PendingRequest` for the next phase.
+   * Checks whether the request can stop waiting. If not, returns false, and is called again later. Otherwise sends the
+   * reply and returns true. If the change has another step, it queues a new `PendingRequest` instead of replying.
    */
   readonly settle: () => boolean;
-  /** Answers the request when this node loses the leadership before `settle` has returned true. */
+  /**
+   * Called if this node loses the leadership while the request waits. It must send a reply to the client:
+   * - ErrWrongLeader, if the change has not begun.
+   * - OK, if the client only asked this node to give up the leadership.
+   * - Otherwise CommitTimeout, which means that the outcome is unknown.
+   */
   readonly lost: () => void;
 }
 
@@ -33,21 +38,21 @@ export class PendingRequests {
     return this.#pending.length;
   }
 
-  /** Answers the request now if its outcome is known. Otherwise keeps the request, or refuses it when too many wait. */
+  /** Lets a request wait until it can be answered, which may be at once. If too many already wait, refuses it as busy. */
   add(request: PendingRequest): void {
     if (request.settle()) return;
     if (this.#pending.length >= memberWaitersMax) this.#options.replies.refuseAsBusy(request.replyTo);
     else this.#pending.push(request);
   }
 
-  /** Answers the requests whose outcome is known now. */
+  /** Checks each waiting request, and answers those that have succeeded or failed by now. */
   settle(): void {
     if (this.#pending.length === 0) return;
     // Empty `#pending` before the loop, because `request.settle()` may add a new request to it.
     for (const request of this.#pending.splice(0)) if (!request.settle()) this.#pending.push(request);
   }
 
-  /** Answers the requests whose deadline has passed. */
+  /** Replies "outcome unknown" to each request whose deadline has passed. The requested change is not cancelled. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#pending = this.#pending.filter(({ replyTo, deadlineMs }) => {

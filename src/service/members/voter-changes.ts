@@ -12,7 +12,7 @@ import type { PendingRequests } from "./pending-requests.ts";
 /** Before a membership change, the leader waits at most this many ms to hear from the voters of the new configuration. */
 const answerMsMax = 1_000;
 
-/** Returns whether a member has responded to this leader since the membership change was requested. See `heardSinceNow`. */
+/** Tests whether a member is alive: it must have replied to this leader recently, and after the change was requested. */
 export type IsHeard = (nodeId: NodeId) => boolean;
 
 export interface VoterChangesOptions extends MemberProgressOptions {
@@ -39,10 +39,10 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a function that tests whether a member is alive. The member must have replied after `heardSinceNow` was
-   * called, and its last reply must be at most two election timeouts old.
+   * Returns a function that tests whether a member is alive. The member must have replied within the last two election
+   * timeouts (Raft's `isHeard`). It must also have replied after this call of `heardSinceNow`.
    *
-   * Raft's `isHeard` alone would count a member that has just crashed as alive. A membership change could then leave the
+   * Without the second rule, a member that has just crashed would count as alive. A membership change could then leave the
    * cluster without a live majority.
    */
   heardSinceNow(): IsHeard {
@@ -51,15 +51,18 @@ export class VoterChanges {
     return (id) => {
       if (id === nodeId) return true;
       const progress = raft.progress.get(id);
-      // `confirmedContext` is the number of the last heartbeat round that the member has answered. It falls to 0 when the
-      // member's process exits. So only an increase proves that the member is alive.
+      // Heartbeats are numbered, and `confirmedContext` is the highest number that the member has answered. Test for an
+      // increase, not just a change: the leader resets the number to 0 when the member's process exits.
       return progress?.isHeard === true && progress.confirmedContext > (before.get(id) ?? 0);
     };
   }
 
   /**
-   * Starts a membership change. First waits to hear from a majority of the future voters, including each learner to promote.
-   * This shows that the change can commit. Refuses the change if they seem to be down, or are silent for `answerMsMax`.
+   * Starts a membership change. To see that the change can commit, the leader first waits until both conditions hold:
+   * - A majority of the voters of the new configuration has replied.
+   * - Every learner that will become a voter has replied.
+   *
+   * Refuses the change if the needed members seem to be down, or do not reply within `answerMsMax`.
    */
   start(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
     const { clock, replies } = this.#options;
@@ -75,15 +78,18 @@ export class VoterChanges {
     this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
   }
 
-  /** Whether a majority of the future voters has responded, including every learner that `change` promotes. */
+  /**
+   * True if both conditions hold:
+   * - Every learner that `change` promotes has replied to this leader.
+   * - A majority of the voters of the new configuration has replied.
+   */
   #hasEnough(change: VoterChange, isHeard: IsHeard): boolean {
     const after = afterJoint(withVoters(this.#options.members(), change)).incoming;
     return change.promote.every(isHeard) && after.filter(isHeard).length > after.length / 2;
   }
 
   /**
-   * Whether enough members are likely to respond for `change` to go ahead. True if the leader has recently heard from every
-   * learner to be promoted, and from a majority of the future voters.
+   * Predicts whether `#hasEnough` will become true. Assumes that each member that has responded recently will respond again.
    */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;

@@ -2,33 +2,40 @@ import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { Bucket } from "./watcher.ts";
 
-/** Watchers are indexed by a key prefix of at most this many bytes. This bounds the cost of matching a changed key. */
+/**
+ * The index groups watchers by key prefix, and cuts each prefix to this many bytes. Finding the watchers of a key takes a
+ * lookup for each prefix length, so this limits the number of lookups.
+ */
 const prefixBytesMax = 128;
 
 /**
- * A `Bucket` groups watchers with a common key prefix. A `Table` holds buckets whose prefix has `length` bytes, indexed by
- * the hash of the prefix.
+ * A hash table of watched key prefixes that are all `length` bytes long. It maps the hash of a prefix to the group of
+ * watchers (`Bucket`) for that prefix.
  */
 interface Table {
   readonly length: number;
-  /** True if a changed key must equal the watched key. False if it only has to begin with the watched prefix. */
+  /**
+   * True if each watcher in this table watches exactly one key. False if each watches a range of keys with a common prefix.
+   */
   readonly isWhole: boolean;
   readonly buckets: Map<number, Bucket>;
 }
 
 /**
- * Finds the watchers of a changed key. Watchers are grouped into `Bucket`s by key prefix, so a search takes one hash lookup
- * per distinct prefix length. False positives are possible: each watcher must still check its own range.
+ * Finds the watchers of a changed key. Watchers with the same key prefix share a `Bucket`. For each prefix length in use, a
+ * search hashes that many bytes of the key, and looks up the bucket.
+ *
+ * The search may find too many watchers. So each watcher must still check that the key is in its range.
  */
 export class BucketIndex {
-  /** Sorted by `Table.length`. */
+  /** Each table holds the watched key prefixes of one length. Tables with shorter prefixes come first. */
   readonly #tables: Table[] = [];
-  /** The `Bucket.number` of the most recently created bucket. */
+  /** Buckets get the serial numbers 1, 2, 3 and so on. This is the serial number of the newest bucket. */
   lastNumber = 0;
 
   /**
-   * Watchers with the same key prefix share a bucket, which collects their events. Counts a new watcher of `range` in its
-   * bucket, and returns the bucket. A new bucket collects events from the revision `since` on.
+   * Call this for each new watcher of `range`. Returns its bucket: the group of watchers with the same key prefix. If the
+   * bucket does not exist, creates it. The new bucket collects events from the revision `since` on.
    */
   join(range: KeyRange, since: number): Bucket {
     const { buckets, length } = this.#tableOf(range);
@@ -46,7 +53,10 @@ export class BucketIndex {
     if (table.buckets.size === 0) this.#tables.splice(this.#tables.indexOf(table), 1);
   }
 
-  /** Returns the groups of watchers (buckets) whose ranges may contain `key`. Returns undefined if there are none. */
+  /**
+   * Returns the groups of watchers to notify when `key` changes, or undefined if there are none. The search compares only
+   * hashes of key prefixes, so each watcher must still check that `key` is in its range.
+   */
   find(key: Bytes): Bucket[] | undefined {
     let found: Bucket[] | undefined;
     let hash = 0;
@@ -88,7 +98,7 @@ function sharedLength({ start, end }: KeyRange): number {
   return length;
 }
 
-/** Extends `before`, the hash of the first `start` bytes of `key`, to the hash of its first `end` bytes. */
+/** Returns the hash of the first `end` bytes of `key`. Continues from `before`, the hash of the first `start` bytes. */
 function hashOf(key: Bytes, start: number, end: number, before: number): number {
   let hash = before;
   for (let at = start; at < end; at++) hash = Math.imul(hash ^ key[at]!, 0x0100_0193);

@@ -12,8 +12,9 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * Watchers can share a page of events only if they are at the same revision. So a page at least a quarter full ends before
- * the next revision that is a multiple of this number. Example: watchers that start at 5 and 20 may both continue at 128.
+ * Watchers at the same revision can share one page (batch) of events. To bring watchers to the same revision, pages end at
+ * common boundaries: just before a multiple of this number. A page ends there only if it is at least a quarter full.
+ * Example: two watchers start at the revisions 5 and 20. If both first pages end at 127, they can share the next page.
  */
 const alignedRevisions = 128;
 
@@ -66,9 +67,9 @@ export class EventPages {
   }
 
   /**
-   * A compaction up to `revision` is about to discard old values. This method caches the values of recent events first, so
-   * that watchers that are slightly behind do not fail with ErrCompacted. It starts with the newest of the affected events,
-   * and stops at its time or memory limit.
+   * Called just before the history up to `revision` is discarded. Watchers that are slightly behind still need its values,
+   * and would fail with ErrCompacted. So this method copies the values of recent events into the cache. It goes backwards
+   * from `revision`, and stops at a time or memory limit.
    */
   preserve(revision: number): void {
     const { events } = this.#recent;
@@ -117,8 +118,8 @@ export class EventPages {
   }
 
   /**
-   * Returns `event` with the value of its key. If `withPrevious` is true, adds the previous value, too. Returns undefined if
-   * compaction has removed a needed value. If `isRecent` is true, caches the values for other watchers.
+   * A stored event has no values. Returns `event` with the key's new value, and with its old value if `withPrevious` is
+   * true. Returns undefined if compaction has removed one of them. If `isRecent` is true, caches them for other watchers.
    */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);

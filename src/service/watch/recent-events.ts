@@ -5,8 +5,8 @@ import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 
 /**
- * Creates a `KeptEvent` with a copy of `key`. `bucketCount` says how many groups of watchers (`Bucket`) will refer to the
- * event. It affects only the estimate of the event's memory use.
+ * Creates an event to keep in memory, with a copy of `key`. `bucketCount` groups of watchers will each hold a pointer to the
+ * event. The count is used only to estimate the memory (`bytes`).
  */
 export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
   const record = kind === "put" ? "unread" : undefined;
@@ -29,7 +29,7 @@ export function placeOf(events: readonly KeptEvent[], revision: number): number 
 export class RecentEvents {
   /** The cached events, sorted by revision. */
   readonly events: KeptEvent[] = [];
-  /** The groups of watchers that have cached events in their list `Bucket.recent`. */
+  /** Each group of watchers (`Bucket`) has a list of cached events. This set holds the groups with a non-empty list. */
   readonly #buckets = new Set<Bucket>();
   #bytes = 0;
 
@@ -44,7 +44,10 @@ export class RecentEvents {
     this.trim();
   }
 
-  /** Caches `record` in `event[field]`, so that other watchers need not read it from the store. Call `trim` afterwards. */
+  /**
+   * Caches the key's new record or its previous record in `event`. Other watchers then need not read it from the store. The
+   * cache may now exceed its memory limit, so call `trim` afterwards.
+   */
   keep(event: KeptEvent, field: "record" | "previous", record: KeyRecord | undefined): void {
     // Copy the value: as a view, it could keep a large block of the store in memory.
     event[field] = record && { ...record, value: copyBytes(record.value) };

@@ -5,20 +5,23 @@ import { objectBytes, stretchBytes } from "./watch-limits.ts";
 import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
 
 /**
- * The events of a range of past revisions, read from the store and grouped by watched key prefix (`Bucket`). Watchers that
- * are behind share one `Stretch`. So 10,000 watches that resume together read the history only once.
+ * A part of the event history, loaded from the store for watchers that are behind. These watchers share one `Stretch`, so
+ * 10,000 watches that resume together read the history only once. The events are grouped by watched key prefix.
  */
 export class Stretch {
-  /** The last revision whose events were loaded. */
+  /** This object covers the revisions from `#from` to `upTo`, both included. */
   readonly upTo: number;
   readonly #from: number;
-  /** `#events` covers only the watcher groups (`Bucket`s) up to this number. Later groups were created after this object. */
+  /**
+   * The serial number of the newest `Bucket` at the time when the events were loaded. A bucket with a higher serial number
+   * did not exist yet, so this object has no events for it.
+   */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();
 
   /**
-   * Loads about `stretchBytes` of events, starting at the revision `from`, which must exist and be above
-   * `machine.compactRevision`. Throws a KvraftError if the store cannot be read.
+   * Loads about `stretchBytes` of events from the store, starting at the revision `from`. That revision must exist, and must
+   * be newer than `machine.compactRevision`. Throws a KvraftError if the store cannot be read.
    */
   constructor(machine: StateMachine, index: BucketIndex, from: number) {
     this.#from = from;

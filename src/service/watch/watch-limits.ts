@@ -18,17 +18,21 @@ export const recentBytesMax = 16 * 1024 * 1024;
 /** About how many bytes of memory an event or a record takes besides its key or value. */
 export const objectBytes = 128;
 /**
- * Lagging watchers load events from the store in batches of this size, rounded up to a whole revision. That is about 2000
- * events with short keys.
+ * When a watcher needs events that are not in memory, the server loads about this many bytes of them from the store. That is
+ * about 2000 events with short keys. The server always loads whole revisions.
  */
 export const stretchBytes = 256 * 1024;
-/** Before a compaction discards old values, the server caches them for watchers. It stops after about this many ms. */
+/**
+ * A slow watcher may still need old values that a compaction is about to discard. So the server first copies them to memory.
+ * It spends at most about this many ms on that.
+ */
 export const preserveMs = 10;
-/** `Watches.sweep` runs at this interval, in ms. It drops a cached event after one to two intervals. */
+/** The interval between cleanups (`Watches.sweep`), in ms. They drop a cached event when it is one to two intervals old. */
 export const sweepEveryMs = 1_000;
 /**
- * On every fifth `Watches.sweep`, the server sends the current revision to idle watchers. After a reconnect, a client
- * resumes from the last revision that it knows. Without these reports, that revision might already be compacted.
+ * After a reconnect, a watch resumes from the last revision that its client knows. If the watch had no events for long, that
+ * revision may be compacted. So the server sends idle watches the current revision, once per this many `Watches.sweep`
+ * calls.
  */
 export const sweepsPerProgress = 5;
 /**
@@ -43,7 +47,7 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * For this many ms, a page with the newest events may be reused for other watchers. That is about the time needed to send
- * one page to many watchers.
+ * Watchers share cached pages of events. A page with the newest events is usually small, and would slow down a watcher that
+ * lags behind. So such a page is shared only for this many ms, which is about enough to send it to many watchers.
  */
 export const sharedMs = 5;

@@ -26,13 +26,13 @@ export interface WatchRequestsOptions {
   readonly watches: Watches;
   readonly replies: Replies;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Called when a watch message was buffered on `connection`. It must be flushed at the end of this event loop turn. */
+  /** Notes that `connection` has unsent output. The connection must then be flushed at the end of this event loop turn. */
   readonly markDirty: (connection: Connection<ConnectionInfo>) => void;
 }
 
 /**
- * Shared by all connections. `encoded` caches the encoding of each page of events. `unwritten` lists the connections that
- * have a page waiting to be written.
+ * Many connections may get the same page (batch) of events. They share the cache `encoded`, so the page is encoded once.
+ * `unwritten` lists the connections whose last page must be written at the end of this turn of the event loop.
  */
 interface Shared {
   readonly encoded: WeakMap<EventPage, Bytes>;
@@ -84,7 +84,7 @@ export class WatchRequests {
     if (watcher !== undefined) {
       if (type === "resume") return watches.resume(watcher);
       if (type === "progress") return watches.askProgress(watcher);
-      // Both `close` and `open` get here: opening a watch with an id that is in use replaces the old watch.
+      // "close" ends the watch. "open" with the same id replaces the watch. So close the old watch in both cases.
       watches.close(watcher);
       notices.watchers.delete(id);
     }
@@ -109,7 +109,7 @@ class Notices {
   requestCount = 0;
   readonly #shared: Shared;
   readonly #markDirty: WatchRequestsOptions["markDirty"];
-  /** An encoded page of events for the watches in `#ids`. It is buffered so that one message can serve several watches. */
+  /** An encoded batch of events that is not sent yet. `#ids` collects the watches that need it, to share one message. */
   #page: Bytes | undefined;
   #ids: number[] = [];
 
@@ -136,7 +136,8 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // Copying a large page to the connection is slow. Do it now, so that the time counts against the limit `watchTurnMs`.
+    // Watches have a time budget (`watchTurnMs`) in each turn of the event loop. Copying a large page of events is slow, so
+    // do it now, while that time is being measured.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -145,8 +146,8 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // If the page of events does not fit into a frame, end the watch. Watches never share a large page, so `ids` has only
-    // one id. The server keeps the watch paused until the client closes it.
+    // If the events do not fit into one frame, send an error instead. The watch then stays paused until the client closes
+    // it. `ids` has only one id here, because the method `page` writes a large page at once, for a single watch.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);
@@ -195,7 +196,7 @@ class NativeSink implements WatchSink {
     this.#id = id;
   }
 
-  /** The connection's current login. A client can keep its watches open by logging in again before its token expires. */
+  /** A watch uses the latest login of its connection. To keep watching, a client logs in again before its token expires. */
   get login(): Login | undefined {
     return this.source.context?.login;
   }

@@ -14,15 +14,18 @@ export interface WatchSink extends Asker {
    */
   page(page: EventPage): void;
   /**
-   * Answers `Watches.askProgress`. A call of `page` always comes first: its `upTo` is the revision that the watch has
-   * reached.
+   * Called after the client has asked how far the watch has come (`Watches.askProgress`). The service calls `page` right
+   * before this method. The revision `upTo` of that page is the answer.
    */
   progress(): void;
-  /** Called when the service refuses or terminates the watch. The sink gets no further calls. */
+  /** Called when the server refuses or ends the watch. No method of this object is called afterwards. */
   ended(status: Status, text: string, facts?: RefusalFacts): void;
 }
 
-/** A change of a key, held in memory for watchers. `record` and `previous` are loaded from the store on demand. */
+/**
+ * A change of a key, held in memory for watchers. `record` is the key's state after the change, and `previous` its state
+ * before. "unread" means that the field has not been loaded from the store yet.
+ */
 export interface KeptEvent {
   readonly revision: number;
   readonly kind: EventKind;
@@ -35,9 +38,9 @@ export interface KeptEvent {
 
 /** A group of watchers whose ranges share a key prefix, with the recent events of the keys under that prefix. */
 export class Bucket {
-  /** A serial number, assigned in the order in which buckets are created. */
+  /** The id of this bucket. A bucket that is created later has a higher id. */
   readonly number: number;
-  /** `recent` has all events of the bucket from this revision on. */
+  /** The array `recent` is complete from this revision on. Older events must be read from the store. */
   since: number;
   readonly recent: KeptEvent[] = [];
   /** The watchers that have seen all events of this bucket, and wait for a new event. */
@@ -52,11 +55,11 @@ export class Bucket {
 
 /** A watcher's cursor: where its next page of events starts. */
 export interface Position {
-  /** The oldest revision that may still have events to send to the watcher. */
+  /** The search for the watcher's next events starts at this revision. All earlier revisions are done. */
   readonly revision: number;
   /**
-   * If a page ended in the middle of `revision`, the next page skips this many events of that revision. Otherwise 0.
-   * The number counts all events of the watcher's group (`Bucket`), even those that this watcher does not receive.
+   * A revision with many events may need several pages (batches). This is how many of its events the earlier pages have
+   * covered, or 0. It counts all events of the watcher's group (`Bucket`), even those that this watcher filters out.
    */
   readonly passed: number;
 }
@@ -70,16 +73,16 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly bucket: Bucket;
   revision: number;
   passed = 0;
-  /** The revision last reported to the client as completely delivered (`EventPage.upTo`). */
+  /** The server has told the client: "You have all your events up to this revision." */
   toldUpTo = 0;
   /** Forces the next page to be sent even if it has no events, to report progress to the client. */
   isPageDue = false;
   isProgressAsked = false;
   /** Flow control: true after a page with events was sent, until the client asks for the next one. */
   isPaused = false;
-  /** False until the watch has got its first page. */
+  /** True once the server has sent the first, empty page, which tells the client that the watch is open. */
   hasBegun = false;
-  /** True if no newer event was waiting when the server built the last page (batch of events) for this watcher. */
+  /** The server sends events in batches. True if this watcher's last batch reached the newest event at that time. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

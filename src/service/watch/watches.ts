@@ -75,11 +75,11 @@ export class Watches implements HistoryListener {
   #rest: Timer | undefined;
   #stretch: Stretch | undefined;
   #count = 0;
-  /** The last periodic run of `sweep`: its serial number, its monotonic time, and the database's revision at that time. */
+  /** Describes the last periodic cleanup (`sweep`): the count of runs so far, the monotonic time, and the revision then. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
-  /** Whether the history was compacted since `sweep` last ran. */
+  /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
   #wasCompacted = false;
-  /** The value of `Gate.revision` when the permissions of all watches were last checked. */
+  /** The version of the permissions at the last check of all watches. When the version changes, they are checked again. */
   #checkedRevision = 0;
 
   constructor(options: WatchesOptions) {
@@ -174,7 +174,7 @@ export class Watches implements HistoryListener {
     this.#enqueue(watcher);
   }
 
-  /** Unpauses a watcher when its client asks for more. A watcher pauses after each page that has events. */
+  /** After the server sends events to a watcher, it pauses that watcher. Call this when the client asks for more events. */
   resume(watcher: Watcher): void {
     if (!watcher.isPaused) return;
     watcher.isPaused = false;
@@ -183,13 +183,16 @@ export class Watches implements HistoryListener {
     this.#rest ??= this.#options.clock.after(restMs, this.#endRest);
   }
 
-  /** Requests a progress report: the watcher's next page is sent even if it is empty, followed by `sink.progress()`. */
+  /**
+   * The client wants to know which revision its watch has reached. A page of events contains that revision. So the watcher
+   * sends its next page even if it is empty, and then calls `sink.progress()`.
+   */
   askProgress(watcher: Watcher): void {
     watcher.isProgressAsked = true;
     this.#sendProgress(watcher);
   }
 
-  /** Removes a watch without calling `sink.ended`. Does nothing if it is already closed. */
+  /** Closes a watch without telling its client. Does nothing if the watch is already closed. */
   close(watcher: Watcher): void {
     const { source } = watcher.sink;
     const all = this.#sources.get(source)?.all;
@@ -219,9 +222,7 @@ export class Watches implements HistoryListener {
     this.#each((watcher) => this.#end(watcher, { status: "ErrWrongLeader", text: "This node stops" }));
   }
 
-  /**
-   * Sends events to the queued watchers until this event loop turn's budget is spent. Schedules another turn for the rest.
-   */
+  /** Sends events to the waiting watchers for a limited time. If work is left, schedules another event loop turn. */
   turnEnds(): void {
     // If permissions have changed, recheck all watches before sending, so that no user gets events after losing access.
     if (this.#checkedRevision !== this.#options.gate.revision) this.#checkPermissions();
@@ -285,8 +286,8 @@ export class Watches implements HistoryListener {
     try {
       this.#pages.preserve(revision);
     } catch (error) {
-      // `preserve` could not read old values from the store. Ignore that, so that the compaction can go on. If a watcher
-      // needs one of these values later, it fails with ErrCompacted.
+      // `preserve` tried to cache old values for slow watchers, but could not read the store. The compaction must still go
+      // on. A watcher that needs one of these values later fails with ErrCompacted.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -306,8 +307,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * A group of watchers (`Bucket`) has a new event at `revision`. Advances its idle watchers to that revision, and moves
-   * them to the `#ready` queue. They miss nothing: an idle watcher has already received all earlier events of its group.
+   * Called when a group of watchers (`Bucket`) gets a new event at `revision`. Queues the group's idle watchers for sending.
+   * They already have all earlier events of the group, so they can safely skip ahead to `revision`.
    */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
@@ -316,7 +317,10 @@ export class Watches implements HistoryListener {
     }
   }
 
-  /** Wakes all watchers that wait for events to accumulate (`restMs`). Waking them together lets them share pages. */
+  /**
+   * When many watchers watch the same keys, they pause for up to `restMs` to collect more events. This ends the pause for
+   * all of them at once, so that they can share the same page of events.
+   */
   readonly #endRest = (): void => {
     this.#rest = undefined;
     while (this.#resting.first !== undefined) this.#enqueue(this.#resting.first);
@@ -335,7 +339,10 @@ export class Watches implements HistoryListener {
     this.#options.driver.schedule();
   }
 
-  /** Sends the next page of events. If the client is slow or the events are not in memory, queues the watcher instead. */
+  /**
+   * Sends a watcher its next page of events. The watcher must wait in a queue instead if its connection has too much unsent
+   * output, or if the events must first be read from the store.
+   */
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
     if (sink.source.isBacklogged()) return watcher.moveTo(this.#sources.get(sink.source)!.blocked);
@@ -354,7 +361,8 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // A client that has only some events of a revision waits for the revision's last page. Send it even if it is empty.
+    // The events of one revision can span several pages. The client holds them back until a page says that the revision is
+    // complete. `completes` is true for that page, which must be sent even if it has no events.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
@@ -371,8 +379,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * The watcher `first` lags behind, so this method reads its next events from the store. All lagging watchers that can use
-   * these events then move from `#behind` to `#catchingUp`.
+   * The watcher `first` needs events that are no longer in memory. This method loads a batch of them from the store. Each
+   * waiting watcher that needs this batch moves to the queue `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
@@ -400,7 +408,7 @@ export class Watches implements HistoryListener {
     }
     if (end !== undefined && compareBytes(start, end) >= 0)
       return { status: "NoKeyValue", text: "The range of the watch is empty; wanted a start before its end" };
-    // Allow `end` one extra byte: a watch of a single key uses that key plus a zero byte as its `end`.
+    // A watch of the single key "a" has the range ["a", "a\0"). So `end` may be one byte longer than the largest key.
     const keyBytes = Math.max(start.length, (end?.length ?? 0) - 1);
     if (keyBytes > limits.keyBytes)
       return {
@@ -422,7 +430,7 @@ export class Watches implements HistoryListener {
     return { status: "ErrCompacted", text, oldestRevision };
   }
 
-  /** Fails one watch after a store error (KvraftError); a failed read need not stop the node. Rethrows any other error. */
+  /** If the store cannot read a watch's events (KvraftError), ends only that watch, not the node. Rethrows other errors. */
   #endUnreadable(watcher: Watcher, error: unknown): void {
     if (!(error instanceof KvraftError)) throw error;
     this.#end(watcher, { status: "ErrLevelDB", text: error.message });
