@@ -296,6 +296,36 @@ test("a silent member delays an admission for a limited time, and its late answe
   expect(world.admission.isAdmitted(n2, b.id)).toBe(false);
 });
 
+test("a proof that one member asks for does not end the wait for a slower member", () => {
+  const world = new World();
+  const [d, e] = [boot(1, "d"), boot(1, "e")];
+  world.admit(n3, startOf(d));
+  world.meet(n1, startOf(e));
+  world.sync();
+  world.answerMember(n3, d, n1, {});
+  world.meet(n2, startOf(b));
+  world.sync();
+  world.take();
+  world.answerMember(n3, d, n2, { admitted: a });
+  world.answerFolder(n2, b, a);
+  expect(world.take()).toEqual(["b: holds a?"]);
+  world.answerMember(n1, e, n2, { index: 51 });
+  expect(world.take()).toEqual(["refused 2 b"]);
+});
+
+test("a lost question to an admitted process is repeated until the process answers", () => {
+  const world = new World();
+  world.admit(n2, startOf(b));
+  world.replicated.set(n2, a);
+  world.admission.replicatedChanged(n2);
+  expect(world.take()).toEqual(["b: holds a?"]);
+  world.pass(silenceMs + 50);
+  expect(world.take()).toEqual(["b: holds a?"]);
+  world.answerFolder(n2, b, a);
+  world.pass(2 * silenceMs);
+  expect(world.take()).toEqual([]);
+});
+
 test("a member answers questions about its own list and its memory", () => {
   const world = new World();
   world.known.set(n2, { boot: a, term: 7, index: 70 });

@@ -58,7 +58,7 @@ interface Applicant {
    */
   readonly earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
-  /** When this node last sent a request in the current `phase` (monotonic clock, in ms). Used for timeouts and retries. */
+  /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
   /**
    * A data folder records each boot (process start) of its server. This map holds, by id, the boots that members remember
@@ -67,6 +67,8 @@ interface Applicant {
   readonly toProve: Map<string, Boot>;
   /** This node asks other members what they remember about the peer. These members have not replied yet. */
   readonly asked: Set<NodeId>;
+  /** When this node stops waiting for the members in `asked` (monotonic clock, in ms). */
+  membersDeadlineMs: number;
   /**
    * This node pings the peer's old process to see if it still runs. True means that the last ping was answered, so the
    * next one may be sent. Also true before the first ping, and after a reconnect.
@@ -87,6 +89,8 @@ interface NodeProcesses {
    * This node keeps checking that after it has accepted the peer. The peer must still confirm the boots in this map.
    */
   readonly lateProofs: Map<string, Boot>;
+  /** When this node asks the peer about `lateProofs` again, because a request may be lost (monotonic clock, in ms). */
+  lateProofsDueMs: number;
 }
 
 /**
@@ -217,6 +221,7 @@ export class Admission {
       next: undefined,
       refused: undefined,
       lateProofs: new Map(),
+      lateProofsDueMs: 0,
     };
     this.#nodes.set(nodeId, node);
     return node;
@@ -224,6 +229,7 @@ export class Admission {
 
   #advance(nodeId: NodeId, node: NodeProcesses): void {
     const { isConnected } = this.#options;
+    this.#askForLateProofs(nodeId, node);
     if (node.next !== undefined) {
       const isOpen = node.applicant !== undefined && isConnected(nodeId, node.applicant.start.boot.id);
       if (!isOpen) this.#startAdmission(nodeId, node, node.next);
@@ -244,6 +250,7 @@ export class Admission {
       askedAtMs: Number.NEGATIVE_INFINITY,
       toProve: new Map(),
       asked: new Set(),
+      membersDeadlineMs: 0,
       hasEarlierAnswered: true,
       isToldToWait: false,
     };
@@ -321,7 +328,7 @@ export class Admission {
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
     applicant.phase = "members";
-    applicant.askedAtMs = this.#options.clock.monotonicMs();
+    applicant.membersDeadlineMs = this.#options.clock.monotonicMs() + this.#options.silenceMs;
     for (const other of this.#nodes.keys())
       if (other !== nodeId && this.#ask(other, nodeId)) applicant.asked.add(other);
     this.#awaitMembers(nodeId, applicant);
@@ -337,8 +344,8 @@ export class Admission {
   }
 
   #awaitMembers(nodeId: NodeId, applicant: Applicant): void {
-    const { clock, isConnected, silenceMs } = this.#options;
-    const isOver = clock.monotonicMs() - applicant.askedAtMs >= silenceMs;
+    const { clock, isConnected } = this.#options;
+    const isOver = clock.monotonicMs() >= applicant.membersDeadlineMs;
     for (const other of [...applicant.asked])
       if (isOver || !isConnected(other, this.admittedBoot(other)?.id ?? "")) applicant.asked.delete(other);
     if (applicant.toProve.size > 0) this.#askToProve(nodeId, applicant);
@@ -360,8 +367,16 @@ export class Admission {
 
   #proveLater(nodeId: NodeId, node: NodeProcesses, start: ProcessStart, remembered: Remembered): void {
     if (!this.#passes(nodeId, node, start, remembered, node.lateProofs)) return;
-    const boots = [...node.lateProofs.values()];
-    if (boots.length > 0) this.#options.send(nodeId, start.boot.id, { kind: "ask-folder", boots });
+    node.lateProofsDueMs = Number.NEGATIVE_INFINITY;
+    this.#askForLateProofs(nodeId, node);
+  }
+
+  #askForLateProofs(nodeId: NodeId, node: NodeProcesses): void {
+    const { clock, send, silenceMs } = this.#options;
+    const { admitted, lateProofs } = node;
+    if (admitted === undefined || lateProofs.size === 0 || clock.monotonicMs() < node.lateProofsDueMs) return;
+    if (send(nodeId, admitted.boot.id, { kind: "ask-folder", boots: [...lateProofs.values()] }))
+      node.lateProofsDueMs = clock.monotonicMs() + silenceMs;
   }
 
   #admit(nodeId: NodeId, { start }: Applicant): void {
