@@ -93,8 +93,9 @@ export function estimateGarbage(
 
 /** Estimates the fraction (0 to 1) of a file's rows whose sequence number is at most `historyFloor`. */
 export function passedPart({ sequenceMin, sequenceMax }: FileSample, historyFloor: number): number {
-  const part = (historyFloor + 1 - sequenceMin) / (sequenceMax + 1 - sequenceMin);
-  return Math.min(1, Math.max(0, part));
+  if (historyFloor >= sequenceMax) return 1;
+  if (historyFloor < sequenceMin) return 0;
+  return (historyFloor + 1 - sequenceMin) / (sequenceMax + 1 - sequenceMin);
 }
 
 /** The approximate size of a tombstone (a deletion) in bytes. */
