@@ -106,7 +106,7 @@ describe("a server starts when the end of its log is torn, and logs what it has 
   inLastBatch("a bit of its length is flipped", (path, offset) => flipBit(path, offset + 16, 1));
 });
 
-test("a server refuses to start when its log lacks entries that its store holds, and reports no cut", async () => {
+test("a server refuses to start when its log lacks entries that its store holds", async () => {
   await restore();
   let offset = 0;
   const said = await saidAtStart(async () => {

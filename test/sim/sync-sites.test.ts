@@ -27,6 +27,9 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/leveldb/run/run-folder.ts: disk.syncFolder(folder);": {
     because: "it belongs to the removal of a whole store, which no node does; test/leveldb/open.test.ts",
   },
+  "src/leveldb/run/run-folder.ts: if (runs.length > 0) disk.syncFolder(folder);": {
+    because: "it also belongs to the removal of a whole store; test/leveldb/open.test.ts",
+  },
   "src/leveldb/repair/repair-files.ts: this.#disk.syncFolder(this.#folder);": {
     because: "no node repairs its store; test/leveldb/repair.test.ts",
   },

@@ -235,9 +235,10 @@ export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (lin
  * without a MANIFEST, and the store would look damaged.
  */
 export function removeStore(disk: Disk, folder: string): void {
-  for (const name of disk.list(folder)) if (isRunName(name)) disk.remove(`${folder}/${name}`);
+  const runs = disk.list(folder).filter(isRunName);
+  for (const name of runs) disk.remove(`${folder}/${name}`);
+  if (runs.length > 0) disk.syncFolder(folder);
   disk.remove(manifestTemporaryPath(folder));
-  disk.syncFolder(folder);
   disk.remove(manifestPath(folder));
   disk.syncFolder(folder);
 }
