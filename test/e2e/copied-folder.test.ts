@@ -199,6 +199,33 @@ test("a copy of a running node is refused because its log is too old, although i
   expect(existsSync(join(cluster.dataDir(2), "condemned-boots"))).toBe(true);
 }, 60_000);
 
+test("the true folder is accepted after a copy was refused because its log is too old", async () => {
+  await using cluster = await Cluster.start();
+  // Only a leader knows how far the log of a follower goes. So the other follower first saves the boot of the copy.
+  const node = ((await cluster.awaitLeader()) + 1) % 3;
+  const copy = copyFolder(cluster, node);
+  await putAll(cluster, "key");
+  const { nodeId, lastIndex } = (await cluster.awaitEqual())[node]!;
+  const others = [0, 1, 2].filter((index) => index !== node);
+  const known = () =>
+    others.map((index) =>
+      BootMemory.check(new BunDisk(), cluster.dataDir(index)).nodes.get(nodeId as NodeId),
+    );
+  await until("a member knows the log", () => known().some((peer) => (peer?.index ?? 0) >= lastIndex!));
+  await cluster.kill9(node);
+  setBack(cluster, node, copy);
+  cluster.restart(node);
+  expect(await cluster.servers[node]!.ended(20_000)).toBe(2);
+  await putAll(cluster, "meanwhile");
+  await until("no member keeps the boot of the copy", () =>
+    known().every((peer) => peer?.boot?.number === 1),
+  );
+  rmSync(cluster.dataDir(node), { recursive: true });
+  renameSync(`${cluster.dataDir(node)} aside`, cluster.dataDir(node));
+  cluster.restart(node);
+  await cluster.awaitEqual();
+}, 60_000);
+
 test("a node that was killed right after each of 50 starts is still accepted as itself", async () => {
   await using cluster = await Cluster.start({ timings });
   await putAll(cluster, "key");

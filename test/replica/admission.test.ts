@@ -288,7 +288,7 @@ test("a silent member delays an admission for a limited time, and its late answe
   world.pass(silenceMs - 100);
   expect(world.take()).toEqual(["d: about 2?"]);
   world.pass(200);
-  expect(world.take()).toEqual(["admitted 2 b", "b: about 3?"]);
+  expect(world.take()).toEqual(["admitted 2 b", "b: about 3?", "d: about 2?"]);
   world.answerMember(n3, d, n2, { admitted: a });
   expect(world.take()).toEqual(["b: holds a?"]);
   world.answerFolder(n2, b, a, false);
@@ -324,6 +324,82 @@ test("a lost question to an admitted process is repeated until the process answe
   world.answerFolder(n2, b, a);
   world.pass(2 * silenceMs);
   expect(world.take()).toEqual([]);
+});
+
+test("a lost question to a member is repeated until the member answers", () => {
+  const world = new World();
+  const d = boot(1, "d");
+  world.admit(n3, startOf(d));
+  world.meet(n2, startOf(b));
+  world.sync();
+  world.pass(silenceMs + 100);
+  world.answerMember(n2, b, n3, {});
+  world.take();
+  world.pass(silenceMs);
+  expect(world.take()).toEqual(["d: about 2?"]);
+  world.answerMember(n3, d, n2, {});
+  world.pass(3 * silenceMs);
+  expect(world.take()).toEqual([]);
+});
+
+test("a member that is asked later has its own time to answer", () => {
+  const world = new World();
+  const e = boot(1, "e");
+  world.admit(n3, startOf(boot(1, "d")));
+  world.meet(n1, startOf(e));
+  world.meet(n2, startOf(b));
+  world.sync();
+  world.pass(silenceMs + 100);
+  world.answerMember(n1, e, n2, { index: 60 });
+  expect(world.events).toEqual(["admitted 1 e", "refused 2 b"]);
+});
+
+test("a refused process is not admitted again when its successor is refused, too", () => {
+  const world = new World();
+  world.admit(n2, startOf(b));
+  world.replicated.set(n2, a);
+  world.admission.replicatedChanged(n2);
+  world.meet(n2, startOf(c));
+  world.answerFolder(n2, b, a, false);
+  world.pass(silenceMs + 100);
+  world.answerFolder(n2, c, a, false);
+  expect(world.events).toEqual(["ended 2", "refused 2 b", "refused 2 c"]);
+  expect(world.admission.admittedBoot(n2)).toBeUndefined();
+});
+
+test("the boot of a copy that was never admitted does not lock out the true folder", () => {
+  const world = new World();
+  const [d, original] = [boot(1, "d"), boot(2, "f")];
+  world.known.set(n2, { boot: a, term: 0, index: 0 });
+  world.admit(n3, startOf(d));
+  for (const start of [startOf(b), startOf(original, 5, 60)]) {
+    world.meet(n2, start);
+    world.answerFolder(n2, start.boot, a);
+    world.sync();
+    world.answerMember(n3, d, n2, { admitted: a, index: 60 });
+    world.answerFolder(n2, start.boot, a);
+    world.sync();
+  }
+  expect(world.events).toEqual(["refused 2 b", "admitted 2 f"]);
+});
+
+test.each([a, boot(2, "f"), c])("a boot that is replicated during a check counts: %j", (replicated) => {
+  const world = new World();
+  world.meet(n2, startOf(b));
+  world.replicated.set(n2, replicated);
+  world.admission.replicatedChanged(n2);
+  world.sync();
+  world.answerFolder(n2, b, replicated, false);
+  expect(world.events).toEqual(["refused 2 b"]);
+});
+
+test("a copy that was stopped does not take the place of an original that pauses", () => {
+  const world = new World();
+  world.admit(n2, startOf(a));
+  world.meet(n2, startOf(b));
+  world.connected.delete(b.id);
+  world.pass(3 * silenceMs);
+  expect(world.admission.admittedBoot(n2)).toEqual(a);
 });
 
 test("a member answers questions about its own list and its memory", () => {

@@ -65,10 +65,10 @@ interface Applicant {
    * and the peer has yet to find in its folder. If the peer cannot find one, its folder is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
-  /** This node asks other members what they remember about the peer. These members have not replied yet. */
-  readonly asked: Set<NodeId>;
-  /** When this node stops waiting for the members in `asked` (monotonic clock, in ms). */
-  membersDeadlineMs: number;
+  /** The check waits for the answers of these members, each until its own deadline (monotonic clock, in ms). */
+  readonly awaited: Map<NodeId, number>;
+  /** The boot of the peer that this node had saved when the check began. */
+  readonly savedBefore: Boot | undefined;
   /**
    * This node pings the peer's old process to see if it still runs. True means that the last ping was answered, so the
    * next one may be sent. Also true before the first ping, and after a reconnect.
@@ -91,6 +91,8 @@ interface NodeProcesses {
   readonly lateProofs: Map<string, Boot>;
   /** When this node asks the peer about `lateProofs` again, because a request may be lost (monotonic clock, in ms). */
   lateProofsDueMs: number;
+  /** The members that have not said what they remember of the peer, and when to ask each again (monotonic clock, in ms). */
+  readonly unanswered: Map<NodeId, number>;
 }
 
 /**
@@ -222,6 +224,7 @@ export class Admission {
       refused: undefined,
       lateProofs: new Map(),
       lateProofsDueMs: 0,
+      unanswered: new Map(),
     };
     this.#nodes.set(nodeId, node);
     return node;
@@ -230,6 +233,7 @@ export class Admission {
   #advance(nodeId: NodeId, node: NodeProcesses): void {
     const { isConnected } = this.#options;
     this.#askForLateProofs(nodeId, node);
+    this.#askMembersAgain(nodeId, node);
     if (node.next !== undefined) {
       const isOpen = node.applicant !== undefined && isConnected(nodeId, node.applicant.start.boot.id);
       if (!isOpen) this.#startAdmission(nodeId, node, node.next);
@@ -249,8 +253,8 @@ export class Admission {
       phase: "earlier",
       askedAtMs: Number.NEGATIVE_INFINITY,
       toProve: new Map(),
-      asked: new Set(),
-      membersDeadlineMs: 0,
+      awaited: new Map(),
+      savedBefore: this.#options.memory.of(nodeId)?.boot,
       hasEarlierAnswered: true,
       isToldToWait: false,
     };
@@ -263,6 +267,11 @@ export class Admission {
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { clock, send, isConnected, silenceMs } = this.#options;
+    // The new process may have been stopped. It must not displace the old process while it is away.
+    if (!isConnected(nodeId, applicant.start.boot.id)) {
+      applicant.hasEarlierAnswered = true;
+      return;
+    }
     const earlier = applicant.earlier!.boot.id;
     const waitedMs = clock.monotonicMs() - applicant.askedAtMs;
     const isSilent = !applicant.hasEarlierAnswered && waitedMs >= silenceMs;
@@ -328,10 +337,21 @@ export class Admission {
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
     applicant.phase = "members";
-    applicant.membersDeadlineMs = this.#options.clock.monotonicMs() + this.#options.silenceMs;
     for (const other of this.#nodes.keys())
-      if (other !== nodeId && this.#ask(other, nodeId)) applicant.asked.add(other);
+      if (other !== nodeId && this.#ask(other, nodeId)) applicant.awaited.set(other, this.#answerDueMs);
     this.#awaitMembers(nodeId, applicant);
+  }
+
+  /** Repeats the unanswered questions about an admitted peer. A member that was away may know that the peer lost data. */
+  #askMembersAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
+    const { clock, isConnected } = this.#options;
+    if (admitted === undefined || unanswered.size === 0 || !isConnected(nodeId, admitted.boot.id)) return;
+    for (const [member, dueMs] of unanswered) if (clock.monotonicMs() >= dueMs) this.#ask(member, nodeId);
+  }
+
+  /** The deadline for the answer to a request that is sent now. */
+  get #answerDueMs(): number {
+    return this.#options.clock.monotonicMs() + this.#options.silenceMs;
   }
 
   /**
@@ -340,29 +360,45 @@ export class Admission {
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
+    const { unanswered } = this.#processesOf(about);
+    if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
+    else unanswered.delete(member);
     return boot !== undefined && this.#options.send(member, boot.id, { kind: "ask-member", nodeId: about });
   }
 
   #awaitMembers(nodeId: NodeId, applicant: Applicant): void {
     const { clock, isConnected } = this.#options;
-    const isOver = clock.monotonicMs() >= applicant.membersDeadlineMs;
-    for (const other of [...applicant.asked])
-      if (isOver || !isConnected(other, this.admittedBoot(other)?.id ?? "")) applicant.asked.delete(other);
+    for (const [other, dueMs] of applicant.awaited)
+      if (clock.monotonicMs() >= dueMs || !isConnected(other, this.admittedBoot(other)?.id ?? ""))
+        applicant.awaited.delete(other);
     if (applicant.toProve.size > 0) this.#askToProve(nodeId, applicant);
-    else if (applicant.asked.size === 0) this.#admit(nodeId, applicant);
+    else if (applicant.awaited.size === 0) this.#admit(nodeId, applicant);
   }
 
   /**
    * The state machine stores the latest process start of each member. Call this when that may have changed for `nodeId`.
-   * If this node has already accepted the peer, it checks the peer's data folder again for a rollback, using the new data.
+   * This node then checks the peer's data folder again for a rollback, using the new data.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
     const boot = this.#options.replicated(nodeId);
+    if (node === undefined || boot === undefined) return;
+    const { applicant } = node;
+    if (applicant !== undefined && applicant.phase !== "earlier") {
+      const { number, id } = applicant.start.boot;
+      const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
+      if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.remembered(nodeId));
+    }
     // The check below applies to the peer process that this node has accepted (`admitted`). A higher `boot.number` means
     // that the peer has restarted since. Then skip the check: the new process is checked when it connects.
-    if (node?.admitted === undefined || boot === undefined || boot.number > node.admitted.boot.number) return;
+    if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
+  }
+
+  #proveFirst(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, remembered: Remembered): void {
+    const before = applicant.toProve.size;
+    if (!this.#passes(nodeId, node, applicant.start, remembered, applicant.toProve)) return;
+    if (applicant.toProve.size > before) applicant.askedAtMs = Number.NEGATIVE_INFINITY;
   }
 
   #proveLater(nodeId: NodeId, node: NodeProcesses, start: ProcessStart, remembered: Remembered): void {
@@ -372,11 +408,11 @@ export class Admission {
   }
 
   #askForLateProofs(nodeId: NodeId, node: NodeProcesses): void {
-    const { clock, send, silenceMs } = this.#options;
+    const { clock, send } = this.#options;
     const { admitted, lateProofs } = node;
     if (admitted === undefined || lateProofs.size === 0 || clock.monotonicMs() < node.lateProofsDueMs) return;
     if (send(nodeId, admitted.boot.id, { kind: "ask-folder", boots: [...lateProofs.values()] }))
-      node.lateProofsDueMs = clock.monotonicMs() + silenceMs;
+      node.lateProofsDueMs = this.#answerDueMs;
   }
 
   #admit(nodeId: NodeId, { start }: Applicant): void {
@@ -390,7 +426,9 @@ export class Admission {
     // Skip nodes that are still in an early phase of their check. `#askMembers` will ask about them in the phase `members`.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
-      if (this.#ask(nodeId, other) && applicant?.phase === "members") applicant.asked.add(nodeId);
+      // Wait only for members. Otherwise a series of strangers could delay a check for ever.
+      if (this.#ask(nodeId, other) && applicant?.phase === "members" && this.#options.isMember(nodeId))
+        applicant.awaited.set(nodeId, this.#answerDueMs);
     }
   }
 
@@ -401,11 +439,10 @@ export class Admission {
     // this cluster.
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
     const { applicant, admitted } = node;
+    if (applicant?.phase === "members" || admitted !== undefined) node.unanswered.delete(from);
     if (applicant?.phase === "members") {
-      applicant.asked.delete(from);
-      const before = applicant.toProve.size;
-      if (!this.#passes(about, node, applicant.start, remembered, applicant.toProve)) return;
-      if (applicant.toProve.size > before) applicant.askedAtMs = Number.NEGATIVE_INFINITY;
+      applicant.awaited.delete(from);
+      this.#proveFirst(about, node, applicant, remembered);
     } else if (admitted !== undefined) this.#proveLater(about, node, admitted, remembered);
   }
 
@@ -449,8 +486,15 @@ export class Admission {
     if (node.admitted?.boot.id === boot.id) {
       this.#options.ended(nodeId);
       node.admitted = undefined;
+      // If another process waits, begin its check again, so that it cannot fall back to the refused process.
+      node.next ??= node.applicant?.start;
+      node.applicant = undefined;
     }
     if (node.applicant?.start.boot.id === boot.id) {
+      const { memory, isMember } = this.#options;
+      // The true folder lacks the boot of the refused copy. If this node kept that boot, it would refuse the true folder.
+      if (memory.of(nodeId)?.boot?.id === boot.id)
+        memory.admit(nodeId, node.applicant.savedBefore, isMember, () => {});
       node.admitted ??= node.applicant.earlier;
       node.applicant = undefined;
     }

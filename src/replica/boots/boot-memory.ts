@@ -151,7 +151,12 @@ export class BootMemory {
   }
 
   /** Records `boot` as the latest accepted start of a peer. Calls `run` when the record is durable. */
-  admit(nodeId: NodeId, boot: Boot, isMember: (nodeId: NodeId) => boolean, run: () => void): void {
+  admit(
+    nodeId: NodeId,
+    boot: Boot | undefined,
+    isMember: (nodeId: NodeId) => boolean,
+    run: () => void,
+  ): void {
     this.#entry(nodeId, isMember).boot = boot;
     this.#noted++;
     this.whenDurable(run);
