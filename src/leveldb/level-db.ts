@@ -405,8 +405,8 @@ export class LevelDB {
 
   /**
    * Begins to replace the whole content by the state of another store. Pass the rows of that state to the `Install`
-   * that is returned. Until the install has finished, the store works as before. Snapshots and iterators stay valid
-   * afterwards, but earlier sequence numbers cannot be read any more. Requires that no other install is under way.
+   * that is returned. Until the install has finished, the store works as before. Afterwards, only snapshots and
+   * iterators that were already open can still read the old content. Requires that no other install is under way.
    * Throws the worker's error if the worker has failed.
    */
   beginInstall(hooks: InstallHooks): Install {

@@ -543,7 +543,7 @@ export class Raft {
     this.#outbox.send({ kind: "heartbeat-reply", from: to, to: from, term, context });
   }
 
-  /** Handles the offer of a snapshot. This node needs no snapshot if it has all entries that the leader has dropped. */
+  /** Accepts the leader's offer of a snapshot, unless this node can catch up from the leader's log. */
   #handleInstallSnapshot(message: InstallSnapshot): void {
     const answer = this.#follower.installSnapshot(message);
     if (answer === undefined) this.#snapshotOffer = message.from;

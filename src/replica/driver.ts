@@ -211,8 +211,8 @@ export class Driver {
   }
 
   /**
-   * Proposes a membership change. `data` is the encoded new configuration. A caller may retry a refused change each time the
-   * driver runs. To avoid a busy loop, only an accepted change wakes the driver.
+   * Proposes a membership change. `data` is the encoded new configuration. Only an accepted change wakes the driver.
+   * Otherwise a refusal would wake the driver, the caller would retry, and the two would loop for ever.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);

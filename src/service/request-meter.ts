@@ -46,7 +46,7 @@ export interface RequestGroup {
 
 export interface RequestMeterOptions {
   readonly clock: Clock;
-  /** Called at the first request of an event loop turn. The owner must call `turnEnded` when that turn ends. */
+  /** Asks the node to call `RequestMeter.turnEnded` at the end of this turn of the event loop. */
   readonly schedule: () => void;
   /** Called after replying to a group of requests with the same latency. Do not keep `group`: the object is reused. */
   readonly measured: (group: Readonly<RequestGroup>, nowMs: number) => void;

@@ -145,7 +145,7 @@ export class MemtableCursor implements Cursor {
       index.forward(this.#place);
       const address = index.at(this.#place);
       if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // The key has many versions, so skip the rest. A search for sequence number -1 lands just after the oldest one.
+      // Skip the key's other versions. They are sorted newest first, so a search for sequence number -1 passes them all.
       if (steps === 4) {
         this.#go(index.placeOf(key, -1, -1));
         break;

@@ -131,8 +131,8 @@ export class Peer {
   }
 
   /**
-   * Whether this node has an outgoing connection to the peer's process `bootId`. Only the `control` connection counts, not
-   * the one for log entries.
+   * Whether this node has an outgoing connection to a certain process of the peer. `bootId` identifies that process.
+   * Only the `control` connection counts, not the one for log entries.
    */
   isDialled(bootId: string): boolean {
     return this.#isVerified.control && this.#boots.control === bootId;

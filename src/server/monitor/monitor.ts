@@ -78,7 +78,7 @@ export class Monitor {
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
     // Compare this machine's clock with the cluster's wall clock only if the cluster's clock is set (`wallOffsetMs` is not
-    // 0) and running. It stops while there is no leader, so this node must be ready.
+    // 0) and running. That clock runs only under a leader, and `isReady` shows that there is one.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);
