@@ -402,6 +402,32 @@ test("a copy that was stopped does not take the place of an original that pauses
   expect(world.admission.admittedBoot(n2)).toEqual(a);
 });
 
+test("a waiting process keeps its turn when the admitted process is refused", () => {
+  const world = new World();
+  world.admit(n2, startOf(a));
+  world.meet(n2, startOf(b));
+  world.meet(n2, startOf(boot(2, "f")));
+  world.replicated.set(n2, boot(1, "e"));
+  world.admission.replicatedChanged(n2);
+  world.pass(50);
+  expect(world.take().at(-1)).toBe("b: holds ae?");
+});
+
+test("a check waits for a node that is no known member, but such a node cannot prolong it", () => {
+  const world = new World();
+  const d = boot(1, "d");
+  world.members.delete(n1);
+  world.admit(n3, startOf(d));
+  world.meet(n2, startOf(b));
+  world.meet(n1, startOf(boot(1, "e")));
+  world.sync();
+  world.pass(silenceMs / 2);
+  for (const about of [n1, n2]) world.answerMember(n3, d, about, {});
+  expect(world.events).toEqual(["admitted 1 e"]);
+  world.pass(silenceMs / 2);
+  expect(world.events).toEqual(["admitted 1 e", "admitted 2 b"]);
+});
+
 test("a member answers questions about its own list and its memory", () => {
   const world = new World();
   world.known.set(n2, { boot: a, term: 7, index: 70 });

@@ -56,7 +56,7 @@ interface Applicant {
    * The peer's old process, from which this node accepted Raft messages when the check began. Undefined if there was none.
    * If the new process fails the check, this node accepts the old one again.
    */
-  readonly earlier: ProcessStart | undefined;
+  earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
   /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for timeouts and retries. */
   askedAtMs: number;
@@ -67,6 +67,8 @@ interface Applicant {
   readonly toProve: Map<string, Boot>;
   /** The check waits for the answers of these members, each until its own deadline (monotonic clock, in ms). */
   readonly awaited: Map<NodeId, number>;
+  /** Nodes that are not known members share this deadline. Otherwise a series of them could delay the check for ever. */
+  strangersDueMs: number;
   /** The boot of the peer that this node had saved when the check began. */
   readonly savedBefore: Boot | undefined;
   /**
@@ -254,6 +256,7 @@ export class Admission {
       askedAtMs: Number.NEGATIVE_INFINITY,
       toProve: new Map(),
       awaited: new Map(),
+      strangersDueMs: 0,
       savedBefore: this.#options.memory.of(nodeId)?.boot,
       hasEarlierAnswered: true,
       isToldToWait: false,
@@ -272,7 +275,8 @@ export class Admission {
       applicant.hasEarlierAnswered = true;
       return;
     }
-    const earlier = applicant.earlier!.boot.id;
+    if (applicant.earlier === undefined) return this.#askFolder(nodeId, node, applicant);
+    const earlier = applicant.earlier.boot.id;
     const waitedMs = clock.monotonicMs() - applicant.askedAtMs;
     const isSilent = !applicant.hasEarlierAnswered && waitedMs >= silenceMs;
     if (!isConnected(nodeId, earlier) || isSilent) return this.#askFolder(nodeId, node, applicant);
@@ -337,6 +341,7 @@ export class Admission {
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
     applicant.phase = "members";
+    applicant.strangersDueMs = this.#answerDueMs;
     for (const other of this.#nodes.keys())
       if (other !== nodeId && this.#ask(other, nodeId)) applicant.awaited.set(other, this.#answerDueMs);
     this.#awaitMembers(nodeId, applicant);
@@ -426,9 +431,11 @@ export class Admission {
     // Skip nodes that are still in an early phase of their check. `#askMembers` will ask about them in the phase `members`.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
-      // Wait only for members. Otherwise a series of strangers could delay a check for ever.
-      if (this.#ask(nodeId, other) && applicant?.phase === "members" && this.#options.isMember(nodeId))
-        applicant.awaited.set(nodeId, this.#answerDueMs);
+      if (!this.#ask(nodeId, other) || applicant?.phase !== "members") continue;
+      applicant.awaited.set(
+        nodeId,
+        this.#options.isMember(nodeId) ? this.#answerDueMs : applicant.strangersDueMs,
+      );
     }
   }
 
@@ -486,9 +493,8 @@ export class Admission {
     if (node.admitted?.boot.id === boot.id) {
       this.#options.ended(nodeId);
       node.admitted = undefined;
-      // If another process waits, begin its check again, so that it cannot fall back to the refused process.
-      node.next ??= node.applicant?.start;
-      node.applicant = undefined;
+      // A process that waits must not fall back to the refused one.
+      if (node.applicant !== undefined) node.applicant.earlier = undefined;
     }
     if (node.applicant?.start.boot.id === boot.id) {
       const { memory, isMember } = this.#options;
