@@ -1,7 +1,7 @@
 import { Card } from "../parts/layout.tsx";
 import { rounded } from "../quantities.ts";
+import { pathsOf } from "./chart-paths.ts";
 import type { Measure, Point } from "./rates.ts";
-import { chartSpanMs } from "./use-cluster.ts";
 
 interface ChartProps {
   readonly title: string;
@@ -11,7 +11,7 @@ interface ChartProps {
   readonly points: readonly Point[];
 }
 
-/** Shows the newest values as text, and the last minute as lines. The drawing is 100 units wide and high. */
+/** Shows the newest values as text, and the last minute as lines. */
 export function Chart({ title, unit, lines, points }: ChartProps) {
   const measures = Object.values(lines);
   const peak = Math.max(0, ...points.flatMap((point) => measures.map((measure) => point[measure] ?? 0)));
@@ -55,18 +55,4 @@ export function Chart({ title, unit, lines, points }: ChartProps) {
       </p>
     </Card>
   );
-}
-
-function pathsOf(points: readonly Point[], measure: Measure, top: number) {
-  const stretches: [x: number, y: number][][] = [[]];
-  for (const { atMs, [measure]: value } of points) {
-    const x = 100 - (100 * (points.at(-1)!.atMs - atMs)) / chartSpanMs;
-    if (value === undefined) stretches.push([]);
-    else stretches.at(-1)!.push([x, 100 - (100 * value) / top]);
-  }
-  const drawn = stretches.filter((stretch) => stretch.length > 0);
-  return {
-    line: drawn.map((stretch) => `M${stretch.join("L")}h0`).join(""),
-    area: drawn.map((stretch) => `M${stretch[0]![0]},100L${stretch.join("L")}V100Z`).join(""),
-  };
 }

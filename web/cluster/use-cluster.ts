@@ -1,11 +1,11 @@
 import { useRef } from "preact/hooks";
 import { read } from "../api.ts";
 import { type Loaded, useLoad } from "../parts/use-load.ts";
+import { chartSpanMs } from "./chart-paths.ts";
 import { leaderOf, type Status } from "./health.ts";
 import { type Figures, type Point, pointBetween, type Sample } from "./rates.ts";
 
 const everyMs = 1_000;
-export const chartSpanMs = 60_000;
 
 let clockOffsetMs = 0;
 
