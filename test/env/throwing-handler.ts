@@ -35,4 +35,5 @@ const opened = (socket: Socket) => {
 };
 net.connect("127.0.0.1", acceptor.port, opened, () => {});
 net.connect("127.0.0.1", 1, opened, () => maybeThrow("failed"));
-setTimeout(() => process.exit(0), 300);
+// Only a swallowed exception lets the process live this long.
+setTimeout(() => process.exit(0), 10_000);
