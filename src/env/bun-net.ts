@@ -1,7 +1,7 @@
 import type { Socket as NodeSocket } from "node:net";
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { assert } from "../lib/assert.ts";
-import { KvraftError } from "../lib/error.ts";
+import { BunAcceptor } from "./bun-acceptor.ts";
 import { BunClock } from "./bun-clock.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { codeOf } from "./error-code.ts";
@@ -29,18 +29,7 @@ export class BunNet implements Net {
   };
 
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor {
-    try {
-      const listener = Bun.listen<SocketEvents>({
-        hostname: host,
-        port,
-        allowHalfOpen: true,
-        socket: { ...events, open: (raw) => new BunSocket(raw).opened(accept) },
-      });
-      return { port: listener.port, close: () => listener.stop() };
-    } catch (error) {
-      const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-      throw new KvraftError("IO_ERROR", `Cannot listen on ${address}: ${problemOf(error)}`, { cause: error });
-    }
+    return new BunAcceptor(host, port, accept);
   }
 
   connect(
@@ -93,15 +82,4 @@ async function noRouteTo(address: string, port: number): Promise<string | undefi
   } catch (error) {
     return String(codeOf(error) ?? error);
   }
-}
-
-function problemOf(error: unknown): string {
-  const code = codeOf(error);
-  if (code === "EADDRINUSE")
-    return "the port is in use by another process; stop that process or choose another port";
-  if (code === "EADDRNOTAVAIL")
-    return "this machine has no such address; listen on one of its own, or on all of them (the key listen)";
-  if (code === "EACCES") return "the port needs special rights; choose one of 1024 or higher";
-  if (code === "ERR_OUT_OF_RANGE") return "the port is out of range; choose one from 0 to 65535";
-  return `${code ?? "the host is unknown"}; check that the host is an address of this machine`;
 }

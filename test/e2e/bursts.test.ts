@@ -9,7 +9,7 @@ import { frameKind } from "../../src/rpc/frame.ts";
 import { method } from "../../src/rpc/method.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
 import { Cluster } from "./cluster.ts";
-import { cleanUp } from "./processes.ts";
+import { cleanUp, track } from "./processes.ts";
 import { frame, getOf, hello, Stranger } from "./stranger.ts";
 
 // Goal: a burst of requests from one client does not stop the leader from doing other work. It stays the leader, and a
@@ -179,6 +179,30 @@ test("connections that pose as peers and send as much as they can do not unseat 
   expect(longestMs).toBeLessThan(300);
   other.end();
 }, 20_000);
+
+test("a flood of new connections does not stop the leader", async () => {
+  const before = (await cluster.status())[leader]!;
+  const port = cluster.ports[leader]!;
+  const other = await Stranger.accepted(port);
+  const command = [process.execPath, `${import.meta.dir}/programs/connection-flood.ts`, `${port}`, "3000"];
+  const floods = [1, 2, 3].map(() => track(Bun.spawn(command)));
+  let longestMs = 0;
+  for (let id = 1; floods.some(({ exitCode }) => exitCode === null) && !other.isClosed; id++) {
+    const [askedMs, had] = [processorMs(), other.received];
+    other.send(getOf("key", id));
+    while (other.received === had && !other.isClosed) await Bun.sleep(1);
+    longestMs = Math.max(longestMs, processorMs() - askedMs);
+  }
+  process.stdout.write(
+    `a flood of connections: a get waited for ${Math.round(longestMs)} ms of the leader\n`,
+  );
+  expect(await Promise.all(floods.map(({ exited }) => exited))).toEqual([0, 0, 0]);
+  expect(other.isClosed).toBe(false);
+  expect(longestMs).toBeLessThan(400);
+  const after = (await cluster.status())[leader]!;
+  expect([after.role, after.term]).toEqual(["leader", before.term]);
+  other.end();
+}, 30_000);
 
 test("clients that request much data and do not read it delay others by at most one round of large reads", async () => {
   const before = (await cluster.status())[leader]!;

@@ -29,7 +29,9 @@ test("a server with too few descriptors does not start, and tells how to raise t
 });
 
 test("with 200 descriptors, too many clients and silent strangers harm neither the leader, nor its log, nor idle clients", async () => {
-  await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits });
+  // With the default timings, other programs on a busy machine could cause an election.
+  const timings = { electionMin: "1500ms", electionMax: "2s" };
+  await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits, timings });
   const leader = await cluster.awaitLeader();
   const term = (await cluster.status())[leader]!.term;
   const port = cluster.ports[leader]!;
@@ -51,8 +53,7 @@ test("with 200 descriptors, too many clients and silent strangers harm neither t
   // The server closes a refused connection soon after its answer.
   await Bun.sleep(500);
   const idle = accepted.filter(({ isClosed }) => !isClosed);
-  const silent: Stranger[] = [];
-  for (let count = 0; count < 1_500; count++) silent.push(await Stranger.connect(port));
+  const silent = await Stranger.flood(port, 1_500);
   expect(descriptorsOf(cluster.servers[leader]!.pid)).toBeLessThan(190);
   // The log opens and closes many files meanwhile.
   for (let count = 0; count < 40; count++) await guest.put(`k${count}`, "x".repeat(16_000));
@@ -91,9 +92,8 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   await cluster.kill9(away);
   for (const from of [1_600, 2_400, 400]) await fill(from);
   const silent: Stranger[] = [];
-  for (let count = 0; count < 300; count++)
-    for (const index of [leader, (leader + 2) % 3])
-      silent.push(await Stranger.connect(cluster.ports[index]!));
+  for (const index of [leader, (leader + 2) % 3])
+    silent.push(...(await Stranger.flood(cluster.ports[index]!, 300)));
   cluster.restart(away);
   await cluster.awaitEqual(30_000);
   const runs = cluster.ports.map((_, index) => runsOf(cluster.dataDir(index)));

@@ -40,6 +40,18 @@ export class Stranger {
     return stranger;
   }
 
+  /** Returns `count` connections, opened one after the other. A flooded server may reset some attempts. */
+  static async flood(port: number, count: number): Promise<Stranger[]> {
+    const strangers: Stranger[] = [];
+    for (let failures = 0; strangers.length < count; )
+      try {
+        strangers.push(await Stranger.connect(port));
+      } catch (error) {
+        if (++failures > count) throw error;
+      }
+    return strangers;
+  }
+
   /** Connects and says hello. Throws when the server refuses the hello, because it would ignore all later bytes. */
   static async accepted(port: number, fields: Partial<Hello> = {}): Promise<Stranger> {
     const stranger = await Stranger.connect(port);

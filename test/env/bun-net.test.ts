@@ -233,6 +233,26 @@ test("a reset by the peer right after the connection opens closes the connection
   expect(await new Response(child.stdout).text()).toBe("50 opened or failed, 0 exceptions\n");
 });
 
+test("a long queue of new connections does not hold the event loop, and the port stays open", async () => {
+  let accepted = 0;
+  let acceptedInFirstTurn: number | undefined;
+  const acceptor = net.listen("127.0.0.1", 0, (socket) => {
+    if (accepted++ === 0) setImmediate(() => (acceptedInFirstTurn = accepted));
+    Bun.sleepSync(1);
+    return new Side(socket);
+  });
+  acceptors.push(acceptor);
+  const dial = () => Bun.connect({ hostname: "127.0.0.1", port: acceptor.port, socket: { data() {} } });
+  await Promise.allSettled(Array.from({ length: 400 }, dial));
+  await until(() => acceptedInFirstTurn !== undefined, "the first turn has ended");
+  expect(acceptedInFirstTurn).toBe(256);
+  await dial();
+  await until(() => accepted === 257, "a later connection is accepted");
+  expect(sides.flatMap(({ told }) => told)).toEqual([]);
+  acceptor.close();
+  expect(await failureOf("127.0.0.1", acceptor.port)).toStartWith("refused");
+});
+
 test("a failed dial reports its reason in a later turn", async () => {
   expect(await failureOf("no.such.host.invalid", 5001)).toBe("unreachable: the host is unknown");
   expect(await failureOf("127.0.0.1", 99_999)).toStartWith("unreachable: ERR_SOCKET_BAD_PORT");
