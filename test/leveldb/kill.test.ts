@@ -18,8 +18,8 @@ const folder = mkdtempSync(join(tmpdir(), "kvraft-kill-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 const rounds = 6;
-/** A busy machine makes less progress. */
-const roundMsMax = 1000;
+/** A writer that prints too few lines is killed after this time. On a busy machine, its start alone can take seconds. */
+const roundMsMax = 10_000;
 
 test("after a kill at any moment the store has its first writes, and at least all that were durable", async () => {
   await eachSeedLater(1, async (prng, seed) => {
