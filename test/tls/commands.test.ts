@@ -9,6 +9,7 @@ import { GivenSettings } from "../../src/config/given-settings.ts";
 import { reloadConfig } from "../../src/config/reload.ts";
 import { parseServerConfig } from "../../src/config/server-config.ts";
 import { days, TestCa } from "./certificates.ts";
+import { Stage } from "./stage.ts";
 
 const root = mkdtempSync(`${tmpdir()}/kvraft-cert-`);
 afterAll(() => rmSync(root, { recursive: true }));
@@ -98,6 +99,31 @@ test("revoke keeps the earlier entries, also with an RSA CA of openssl, and refu
   expect(await cert(await folderWith("ca"), "revoke", `${folder}/a.crt`)).toMatch(
     /^2 .*another CA has signed it/,
   );
+});
+
+test("revoke keeps the list of a second CA, and its new list counts when it is appended to an old one", async () => {
+  const folder = await folderWith("ca", "server 127.0.0.1", "client a", "revoke");
+  const other = await folderWith("ca", "revoke");
+  const [crl, foreign] = [`${folder}/ca.crl`, readFileSync(`${other}/ca.crl`, "utf8")];
+  const old = readFileSync(crl, "utf8");
+  writeFileSync(crl, foreign + old);
+  expect(await cert(folder, "revoke", `${folder}/a.crt`)).toStartWith("0 ");
+  expect(readFileSync(crl, "utf8")).toContain(foreign);
+  writeFileSync(crl, old + readFileSync(crl, "utf8"));
+  const stage = new Stage();
+  const filesOf = (name: string) => ({ cert: `${folder}/${name}.crt`, key: `${folder}/${name}.key` });
+  const ca = `${folder}/ca.crt`;
+  const { port } = stage.start({ tls: { ...filesOf("127.0.0.1"), clientCa: ca, crl } });
+  const answer = await stage.dial(port, { ...filesOf("a"), ca }).finally(() => stage.close());
+  expect(answer).toContain("is revoked");
+});
+
+test("revoke refuses a certificate with a negative serial number, which no list would match", async () => {
+  const folder = await folderWith("ca");
+  const made =
+    "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=a -addext basicConstraints=CA:FALSE";
+  openssl(folder, `req -x509 ${made} -CA ca.crt -CAkey ca.key -set_serial -77 -keyout a.key -out a.crt`);
+  expect(await cert(folder, "revoke", `${folder}/a.crt`)).toMatch(/^2 .*serial number is negative/);
 });
 
 test("show ends with 1 for an expired certificate, and prints no key", async () => {

@@ -3,6 +3,7 @@ import "reflect-metadata";
 import { createPrivateKey, KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
+import { pemBlocks } from "../../env/parsed-certificate.ts";
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {
@@ -63,25 +64,47 @@ export async function issue(
 }
 
 /**
- * Returns a revocation list that adds `certificates` to the previous list, `before`. The list stays valid until the CA
- * expires, because an expired list would lock everybody out. Throws if `before` was signed by another CA.
+ * Returns the new text of a file with revocation lists. It has one list of `ca`, with `certificates` and all that `ca` has
+ * revoked in the previous text, `before`. The lists of other CAs stay, because the file has two while a CA is replaced.
+ *
+ * The list stays valid until the CA expires, because an expired list would lock everybody out. Throws if `before` has no list
+ * of `ca`.
  */
 export async function revoke(ca: KeyPair, certificates: readonly string[], before?: string): Promise<string> {
   const { issuer, signer, keyId } = await open(ca);
-  const old = before === undefined ? undefined : new x509.X509Crl(before);
-  if (old !== undefined && !(await old.verify({ publicKey: issuer })))
-    throw new Error("another CA has signed the present revocation list");
+  const { own, foreign } = await splitLists(before, issuer);
   const dates = new Map(
     certificates.map((text) => [new x509.X509Certificate(text).serialNumber, new Date()]),
   );
-  for (const { serialNumber, revocationDate } of old?.entries ?? []) dates.set(serialNumber, revocationDate);
+  for (const { serialNumber, revocationDate } of own.flatMap((list) => list.entries))
+    dates.set(serialNumber, revocationDate);
+  // A server that has two lists of one CA uses the one with the later date. The present time would be too late for a server
+  // whose clock is behind, so each list is dated one second after the previous one.
+  const datesMs = own.map((list) => Math.min(list.thisUpdate.getTime() + 1000, Date.now()));
+  const thisUpdate = new Date(Math.max(issuer.notBefore.getTime(), ...datesMs));
   // Always give a revocation reason. Otherwise the X.509 library writes an empty extension list, which BoringSSL refuses.
   const reason = x509.X509CrlReason.privilegeWithdrawn;
   const list = await x509.X509CrlGenerator.create({
-    ...{ ...signer, thisUpdate: issuer.notBefore, nextUpdate: issuer.notAfter, extensions: keyId },
+    ...{ ...signer, thisUpdate, nextUpdate: issuer.notAfter, extensions: keyId },
     entries: [...dates].map(([serialNumber, revocationDate]) => ({ serialNumber, revocationDate, reason })),
   });
-  return `${x509.PemConverter.encode(list.rawData, "X509 CRL")}\n`;
+  return [list, ...foreign]
+    .map(({ rawData }) => `${x509.PemConverter.encode(rawData, "X509 CRL")}\n`)
+    .join("");
+}
+
+/** Divides the revocation lists in `text` into those that `issuer` has signed, and the others. */
+async function splitLists(text: string | undefined, issuer: x509.X509Certificate) {
+  const own: x509.X509Crl[] = [];
+  const foreign: x509.X509Crl[] = [];
+  if (text === undefined) return { own, foreign };
+  const blocks = pemBlocks(text, "X509 CRL");
+  if (blocks.length === 0)
+    throw new Error("the present revocation list is empty, cut off or not in PEM format");
+  for (const list of blocks.map((block) => new x509.X509Crl(block)))
+    (list.issuer === issuer.subject && (await list.verify({ publicKey: issuer })) ? own : foreign).push(list);
+  if (own.length === 0) throw new Error("another CA has signed the present revocation list");
+  return { own, foreign };
 }
 
 /**

@@ -57,9 +57,12 @@ export const certRevokeCommand: Command = {
 /** Returns the first certificate of a file. Throws a KvraftError unless the CA has issued it to a server or a client. */
 async function readIssued(context: Context, path: string, ca: string): Promise<string> {
   const { x509 } = (await readCertificates(context, path))[0]!;
-  if (!x509.ca && x509.verify(nodeCrypto().createPublicKey(ca))) return x509.toString();
-  const why = x509.ca
-    ? "it is a CA; remove it from the servers instead"
-    : "another CA has signed it; check --dir and --peer";
-  throw new KvraftError("CONFIG", `Cannot revoke ${JSON.stringify(path)}: ${why}`);
+  const refusal = (why: string) => new KvraftError("CONFIG", `Cannot revoke ${JSON.stringify(path)}: ${why}`);
+  if (x509.ca) throw refusal("it is a CA; remove it from the servers instead");
+  if (!x509.verify(nodeCrypto().createPublicKey(ca)))
+    throw refusal("another CA has signed it; check --dir and --peer");
+  // RFC 5280 forbids such a number, and the X.509 library would write it into the list as a positive one.
+  if (x509.serialNumber.startsWith("-"))
+    throw refusal("its serial number is negative; revoke it with the tool that has issued it");
+  return x509.toString();
 }
