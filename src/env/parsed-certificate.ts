@@ -37,11 +37,11 @@ export class ParsedCertificate implements Certificate {
   }
 
   get isForServers(): boolean {
-    return this.hosts.length > 0 && this.#allows(serverAuth);
+    return this.hosts.length > 0 && (this.#usages?.includes(serverAuth) ?? true);
   }
 
-  get isForClients(): boolean {
-    return this.#allows(clientAuth);
+  get isForMembers(): boolean {
+    return this.hosts.length > 0 && [serverAuth, clientAuth].every((usage) => this.#usages?.includes(usage));
   }
 
   covers(name: string): boolean {
@@ -53,10 +53,9 @@ export class ParsedCertificate implements Certificate {
     }
   }
 
-  /** Whether the certificate permits this extended key usage. A certificate without that extension permits every usage. */
-  #allows(usage: string): boolean {
-    const usages: readonly string[] | undefined = this.x509.keyUsage;
-    return usages?.includes(usage) ?? true;
+  /** The extended key usages. Undefined if the certificate lacks that extension: TLS then permits every usage. */
+  get #usages(): readonly string[] | undefined {
+    return this.x509.keyUsage;
   }
 }
 

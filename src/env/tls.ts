@@ -14,8 +14,11 @@ export interface Certificate {
   readonly notAfterMs: number;
   /** Whether the certificate may be used as a TLS server certificate. */
   readonly isForServers: boolean;
-  /** Whether the certificate may be used as a TLS client certificate. */
-  readonly isForClients: boolean;
+  /**
+   * Whether a member may use the certificate. It must name a host, and list both usages, serverAuth and clientAuth. A
+   * certificate that lists no usage does not count, because many tools make the certificates of clients that way.
+   */
+  readonly isForMembers: boolean;
   /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */
   covers(name: string): boolean;
 }

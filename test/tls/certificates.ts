@@ -56,6 +56,16 @@ export class TestCa {
     return { ca: this.ca, cert, key };
   }
 
+  /** Returns a certificate that openssl has made with this CA and the given further arguments. */
+  async byOpenssl(name: string, more: string): Promise<CertificateFiles> {
+    const path = `${this.#folder}/${++this.#count}`;
+    const [cert, key, caKey] = [`${path}.crt`, `${path}.key`, `${path}.ca-key`];
+    writeFileSync(caKey, this.#pair.key);
+    const kind = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name} -addext basicConstraints=CA:FALSE ${more}`;
+    await Bun.$`openssl req -x509 ${kind.split(" ")} -CA ${this.ca} -CAkey ${caKey} -keyout ${key} -out ${cert}`.quiet();
+    return { ca: this.ca, cert, key };
+  }
+
   /** Adds certificates to the file `crl`. */
   async revoke(...files: readonly CertificateFiles[]): Promise<void> {
     for (const { cert } of files) this.#revoked.push(await Bun.file(cert).text());

@@ -59,6 +59,11 @@ test.each([
   ["no TLS", async () => undefined, "give all members the setting peerTls"],
   ["no certificate", async () => ({ ca: ca.ca }), "requires a certificate"],
   ["a client certificate", () => ca.client("beta"), "the certificate is that of a client"],
+  [
+    "a certificate that lists no usage",
+    () => ca.byOpenssl("beta", "-addext subjectAltName=DNS:beta"),
+    "the certificate is that of a client",
+  ],
   ["a certificate of another CA", async () => ({ cert, key, ca: ca.ca }), "not signed by a trusted CA"],
   ["an expired certificate", () => ca.server(["beta", host], days(-2, -1)), "has expired"],
 ])("a peer with %s is refused for every purpose", async (_, make, text) => {

@@ -155,7 +155,7 @@ export class ServerSecurity {
     if (this.#keys?.all.every((key) => key !== link.key)) return "its cluster key is not listed any more";
     if (this.#peerTls === undefined) return undefined;
     const { certificate } = link.socket;
-    if (certificate?.isForServers !== true) return "the certificate is not that of a server";
+    if (certificate?.isForMembers !== true) return "the certificate is not that of a server";
     const member = this.#server?.members().find((each) => each.nodeId === nodeId);
     return (
       problemOfTrust(this.#peerTls, link.socket.certificate) ?? (member && problemOfName(certificate, member))
@@ -238,7 +238,8 @@ function problemOfOwn(
 
 function problemAsPeer(own: Certificate, names: readonly string[]): string | undefined {
   const advice = `make one with "kvraft cert server ${names.join(" ")}"`;
-  if (!own.isForClients) return `members dial each other, and it lacks the usage clientAuth; ${advice}`;
+  if (!own.isForMembers)
+    return `members dial each other, so it must list the usages serverAuth and clientAuth; ${advice}`;
   const missing = names.find((name) => !own.covers(name));
   return missing && `it is for ${own.hosts.join(", ")}, not for ${missing}; ${advice}`;
 }
