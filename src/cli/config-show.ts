@@ -2,6 +2,7 @@ import { GivenSettings, type UsedSetting } from "../config/given-settings.ts";
 import { formatDuration } from "../config/units.ts";
 import { formatAddress } from "../lib/address.ts";
 import { toUtf8 } from "../lib/bytes.ts";
+import { looksLikeKey } from "../lib/secret-text.ts";
 import { alignColumns } from "./columns.ts";
 import type { Command, Context, Settings } from "./context.ts";
 import { resolveEndpoints } from "./endpoints.ts";
@@ -21,7 +22,7 @@ export const configShowCommand: Command = {
   flags: serverCommand.flags.filter(({ name }) => ["me", "log-level", "log-format"].includes(name)),
   details: [
     "Without a file, shows the settings with which commands reach the servers. With a file, or with KVRAFT_SERVERS, shows",
-    "the settings that kvraft server would start with. It asks no running server, and shows no password.",
+    "the settings that kvraft server would start with. It asks no running server, and shows no password or key.",
     "",
     "Flags override the environment, and the environment overrides files. A setting without a value is shown as -.",
   ].join("\n"),
@@ -37,9 +38,10 @@ export const configShowCommand: Command = {
       call.settings.configPath === undefined && new GivenSettings({ ...context.environment }).hasServers;
     const isServer = source.path !== undefined || call.flags.size > 0 || hasServers;
     if (isServer) checkSource(context, call, source, configShowCommand);
-    const used = await (isServer
+    const all = await (isServer
       ? readServerSettings(context, source)
       : clientSettings(context, call.settings));
+    const used = all.map((each) => (isSecret(each) ? { ...each, value: hidden } : each));
     const rows = used.map(({ setting, value, source: from }) => [
       setting,
       showBytes(toUtf8(value ?? "-")),
@@ -52,6 +54,14 @@ export const configShowCommand: Command = {
     return exitStatus.done;
   },
 };
+
+const hidden = "(hidden)";
+
+/** Whether a setting has a key in place of its path, or a password in the name of a user, as in `alice:secret`. */
+function isSecret({ setting, value }: UsedSetting): boolean {
+  if (setting === "user") return value?.includes(":") === true;
+  return /^(?:tls\.|peerTls\.|clusterKey)/.test(setting) && looksLikeKey(value ?? "");
+}
 
 async function clientSettings(context: Context, settings: Settings): Promise<UsedSetting[]> {
   const file = new GivenSettings({});
@@ -72,7 +82,7 @@ async function clientSettings(context: Context, settings: Settings): Promise<Use
   });
   const { KVRAFT_USER, KVRAFT_PASSWORD, KVRAFT_PASSWORD_FILE } = environment;
   const { KVRAFT_CACERT, KVRAFT_CERT, KVRAFT_KEY_FILE, KVRAFT_INSECURE_SKIP_VERIFY } = environment;
-  const password = KVRAFT_PASSWORD || KVRAFT_PASSWORD_FILE ? "(hidden)" : undefined;
+  const password = KVRAFT_PASSWORD || KVRAFT_PASSWORD_FILE ? hidden : undefined;
   return [
     { setting: "servers", value: servers.map(formatAddress).join(","), source },
     row("timeout", formatDuration(timeoutMs), { "--timeout": settings.timeoutMs }),

@@ -58,3 +58,23 @@ test("at the prompt, the sources are those of repl", async () => {
   world.input = [toUtf8("config show")];
   expect((await world.run("repl", "-e", "a:1")).out).toMatch(/a:1 +--endpoints\ntimeout +5s +the default\n/);
 });
+
+test("a key that stands in place of its path is not shown, and neither is a password in a user's name", async () => {
+  const world = new World();
+  const pem = "-----BEGIN PRIVATE KEY-----\nMIGHAgEA\n-----END PRIVATE KEY-----";
+  world.environment = { KVRAFT_CERT: "a.crt", KVRAFT_KEY_FILE: pem, KVRAFT_USER: "bob:secret" };
+  expect(await shown(world)).toMatchObject({
+    "tls.key": "(hidden) from KVRAFT_KEY_FILE",
+    user: "(hidden) from KVRAFT_USER",
+  });
+  const path = "/etc/kvraft/secrets/of/the/production/cluster/key";
+  const keys = ["aB3/".repeat(11), "0f".repeat(32), path];
+  world.files.set("s.yml", toUtf8(`me: 0\nservers: [{ip: a, port: 1}]\nclusterKey: [${keys}]`));
+  world.environment = { KVRAFT_TLS_CERT: "a.crt", KVRAFT_TLS_KEY: pem };
+  expect(await shown(world, "s.yml")).toMatchObject({
+    "tls.key": "(hidden) from KVRAFT_TLS_KEY",
+    "clusterKey[0]": "(hidden) from s.yml:3",
+    "clusterKey[1]": "(hidden) from s.yml:3",
+    "clusterKey[2]": `${path} from s.yml:3`,
+  });
+});

@@ -1,6 +1,7 @@
 import { HmacKey } from "../../env/hmac-key.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { looksLikeKey } from "../../lib/secret-text.ts";
 import { type ClusterKeys, nonceBytes } from "../../rpc/key-proof.ts";
 
 /** Returns the content of a file, or undefined if there is no such file. Throws if it cannot be read or is too long. */
@@ -45,7 +46,7 @@ export class ClusterKeyFiles implements ClusterKeys {
 
   #read(path: string): Bytes {
     // The operator may have configured the key itself instead of its path. Never print a `path` that looks like a key.
-    const shown = /^[\da-f]{32,}$|^[\w+/]{40,}=+$/i.test(path) ? "" : ` ${JSON.stringify(path)}`;
+    const shown = looksLikeKey(path) ? "" : ` ${JSON.stringify(path)}`;
     const unusable = (why: string) => new KvraftError("CONFIG", `Cannot use the cluster key${shown}: ${why}`);
     const advice = 'make one with "kvraft cert key", and copy it to all members';
     let content: Bytes | undefined;
