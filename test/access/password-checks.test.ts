@@ -78,14 +78,30 @@ test("a flood of names runs one hash at a time, leaves room for others, and make
   const { clock, startsMs, attempt } = scene();
   attempt("ann", "right", "home");
   clock.run(20);
-  const waiting = (host: (at: number) => string) =>
-    Array.from({ length: 1000 }, (_, at) => attempt(`name ${at}`, "a", host(at))).filter(
-      ({ verdict }) => verdict === undefined,
-    ).length;
-  expect(waiting(() => "evil")).toBe(addressHashesMax);
-  expect(waiting((at) => `evil ${at}`)).toBe(hashesMax - addressHashesMax);
+  const flood = (host: (at: number) => string) =>
+    Array.from({ length: 1000 }, (_, at) => attempt(`name ${at}`, "a", host(at)));
+  const waiting = (outcomes: ReturnType<typeof flood>) =>
+    outcomes.filter(({ verdict }) => verdict === undefined).length;
+  const first = flood(() => "evil");
+  expect(waiting(first)).toBe(1 + addressHashesMax);
+  expect(waiting([...flood((at) => `evil ${at}`), ...first])).toBe(1 + hashesMax);
   expect(startsMs).toHaveLength(2);
   expect(attempt("ann", "right", "home").verdict).toBe(true);
   for (const guess of ["wrong", "right"])
     expect(attempt("ann", guess, "evil").verdict).toContain("wait for their check");
+});
+
+test("a flood of names from ten addresses does not keep a user at another address from logging in", () => {
+  const { clock, attempt } = scene();
+  let count = 0;
+  const flood = () => {
+    for (let at = 0; at < 200; at++) attempt(`name ${count++}`, "a", `evil ${at % 10}`);
+  };
+  flood();
+  const honest = attempt("ann", "right", "home");
+  for (let hashes = 0; hashes < 12; hashes++) {
+    flood();
+    clock.run(20);
+  }
+  expect(honest.verdict).toBe(true);
 });

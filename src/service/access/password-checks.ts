@@ -4,7 +4,8 @@ import type { Passwords } from "../../env/passwords.ts";
 import type { User } from "../../kv/users/user-rows.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";
-import { addressHashesMax, followingLoginsMax, hashesMax } from "./access-limits.ts";
+import { followingLoginsMax } from "./access-limits.ts";
+import { HashQueue } from "./hash-queue.ts";
 import { LoginDelays } from "./login-delays.ts";
 
 export interface PasswordAttempt {
@@ -16,11 +17,6 @@ export interface PasswordAttempt {
   readonly host: string;
   /** Called with true or false for a right or wrong password, or with a `Problem` if the password was not checked. */
   readonly done: (verdict: boolean | Problem) => void;
-}
-
-interface Job {
-  readonly host: string;
-  readonly run: () => void;
 }
 
 const busy: Problem = {
@@ -40,8 +36,7 @@ const decoyHash = `$argon2id$v=19$m=19456,t=2,p=1$${"A".repeat(43)}$${"A".repeat
 export class PasswordChecks {
   readonly #clock: Clock;
   readonly #passwords: Passwords;
-  /** The queue of password hashes (argon2id) to compute. Only the first job is running. */
-  readonly #jobs: Job[] = [];
+  readonly #queue = new HashQueue();
   /**
    * For each IP address and user name, only one password is checked at a time. Further login attempts wait here. Otherwise
    * an attacker could send many guesses before the first failure slows the logins down.
@@ -64,13 +59,14 @@ export class PasswordChecks {
   }
 
   hash(password: string, host: string, done: (hash: string | Problem) => void): void {
-    if (!this.#hasRoomFor(host)) return done(busy);
-    this.#add(host, () =>
-      this.#passwords.hash(password, (hash) => {
-        this.#next();
-        done(hash ?? busy);
-      }),
-    );
+    this.#queue.add(host, {
+      run: () =>
+        this.#passwords.hash(password, (hash) => {
+          this.#queue.next();
+          done(hash ?? busy);
+        }),
+      drop: () => done(busy),
+    });
   }
 
   check(attempt: PasswordAttempt): void {
@@ -92,47 +88,33 @@ export class PasswordChecks {
       delays.succeeded(pair);
       return done(true);
     }
-    if (!this.#hasRoomFor(host)) {
-      // The queue of slow password checks is full, so the answer is "busy". That does not count as a failed login. But the
-      // fast check above would still accept the right password. So an attacker could guess without any delay, and read
-      // "busy" as "wrong". To prevent that, delete the cached digest that the fast check uses.
-      if (user !== undefined) this.#digests.delete(user);
-      return done(busy);
-    }
     const later: PasswordAttempt[] = [];
     this.#following.set(pair, later);
-    this.#add(host, () =>
-      this.#passwords.verify(password, hash, (isRight) => {
-        this.#next();
+    this.#queue.add(host, {
+      run: () =>
+        this.#passwords.verify(password, hash, (isRight) => {
+          this.#queue.next();
+          this.#following.delete(pair);
+          if (isRight === true && user !== undefined) {
+            this.#digests.set(user, salt.sign(toUtf8(password)));
+            delays.succeeded(pair);
+          } else delays.failed(pair, this.#clock.monotonicMs());
+          done(isRight ?? busy);
+          for (const each of later) this.check(each);
+        }),
+      drop: () => {
+        // The answer "busy" does not count as a failed login. But the fast check above would still accept the right password.
+        // So an attacker could guess without any delay, and read "busy" as "wrong". To prevent that, delete the cached digest.
+        if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
-        if (isRight === true && user !== undefined) {
-          this.#digests.set(user, salt.sign(toUtf8(password)));
-          delays.succeeded(pair);
-        } else delays.failed(pair, this.#clock.monotonicMs());
-        done(isRight ?? busy);
-        for (const each of later) this.check(each);
-      }),
-    );
+        for (const each of [attempt, ...later]) each.done(busy);
+      },
+    });
   }
 
   /** Called when the node stops. Drops the queued password jobs, and lets the running one finish. */
   stop(): void {
-    this.#jobs.splice(1);
+    this.#queue.clear();
     for (const later of this.#following.values()) later.length = 0;
-  }
-
-  #hasRoomFor(host: string): boolean {
-    return (
-      this.#jobs.length < hashesMax && this.#jobs.filter((job) => job.host === host).length < addressHashesMax
-    );
-  }
-
-  #add(host: string, run: () => void): void {
-    if (this.#jobs.push({ host, run }) === 1) run();
-  }
-
-  #next(): void {
-    this.#jobs.shift();
-    this.#jobs[0]?.run();
   }
 }

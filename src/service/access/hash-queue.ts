@@ -1,0 +1,57 @@
+import { addressHashesMax, hashesMax } from "./access-limits.ts";
+
+export interface HashJob {
+  /** Starts the computation. At its end, the owner of the job calls `HashQueue.next`. */
+  readonly run: () => void;
+  /** Called instead of `run` when the queue has no room for the job, at once or later. */
+  readonly drop: () => void;
+}
+
+/**
+ * The passwords that wait for argon2id. One runs at a time, and the IP addresses take turns. When the queue is full, the
+ * address with the most jobs loses one. So a flood from some addresses does not keep the others from logging in.
+ */
+export class HashQueue {
+  /** The waiting jobs of each address. The address whose turn is next comes first. */
+  readonly #waiting = new Map<string, HashJob[]>();
+  /** The number of waiting jobs. */
+  #count = 0;
+  #isRunning = false;
+
+  add(host: string, job: HashJob): void {
+    const jobs = this.#waiting.get(host) ?? [];
+    if (jobs.length >= addressHashesMax) return job.drop();
+    this.#waiting.set(host, jobs);
+    jobs.push(job);
+    if (++this.#count > hashesMax) this.#dropFromLongest();
+    else if (!this.#isRunning) this.next();
+  }
+
+  /** Starts the next job, if one waits. */
+  next(): void {
+    const [first] = this.#waiting;
+    this.#isRunning = first !== undefined;
+    if (first === undefined) return;
+    const [host, jobs] = first;
+    this.#waiting.delete(host);
+    if (jobs.length > 1) this.#waiting.set(host, jobs);
+    this.#count--;
+    jobs.shift()!.run();
+  }
+
+  /** Forgets all waiting jobs, without a call of `drop`. */
+  clear(): void {
+    this.#waiting.clear();
+    this.#count = 0;
+  }
+
+  /** Drops the newest job of the address with the most jobs. Of several such addresses, it takes the last in turn. */
+  #dropFromLongest(): void {
+    const [host, jobs] = [...this.#waiting].reduce((most, each) =>
+      each[1].length >= most[1].length ? each : most,
+    );
+    if (jobs.length === 1) this.#waiting.delete(host);
+    this.#count--;
+    jobs.pop()!.drop();
+  }
+}
