@@ -85,6 +85,17 @@ test(
 );
 
 test(
+  "auth enable refuses to lock everybody out when no administrator has a password",
+  withUsers(async (stage) => {
+    await stage.admin.auth.disable();
+    const run = shellOf(stage, {});
+    expect(await run("user password root --no-password")).toEqual(ok);
+    expect(await run("auth enable")).toEqual(failure(1, "no administrator has a password"));
+    expect((await stage.client.auth.status()).isEnabled).toBe(false);
+  }),
+);
+
+test(
   "a password comes from a variable or a file, never from the arguments, and is never printed",
   withUsers(async (stage) => {
     const put = (environment: Environment) => shellOf(stage, environment)("put shop/k v --user alice");

@@ -1,3 +1,6 @@
+import { KVError } from "../../client/kv-error.ts";
+import type { User } from "../../client/users/user-list.ts";
+import { adminRole } from "../../kv/users/user-change.ts";
 import type { Command } from "../context.ts";
 import { jsonLine } from "../output.ts";
 import { changingCommand, showingCommand } from "./admin-command.ts";
@@ -13,6 +16,7 @@ const enable = changingCommand(
     usage: "",
     details: [
       "First add a user with the role admin. Clients without a login are refused from then on.",
+      "An administrator needs a password, or must run this command with their certificate.",
       "A client logs in with --user or KVRAFT_USER, or with a certificate that has the name of a user.",
       "The password comes from KVRAFT_PASSWORD, from the file in KVRAFT_PASSWORD_FILE, or from the terminal.",
     ].join("\n"),
@@ -20,11 +24,26 @@ const enable = changingCommand(
   },
   (_, { stderr }) =>
     async (client) => {
-      const { checksPeers } = await client.auth.status();
+      const { isEnabled, user, checksPeers } = await client.auth.status();
+      if (!isEnabled) checkLockOut(await client.users.list(), user);
       await client.auth.enable();
       if (checksPeers === false) stderr.write(openPeersWarning);
     },
 );
+
+/** Throws if no administrator is known to be able to log in. `own` is the user as whom this command is logged in. */
+function checkLockOut(users: readonly User[], own: string | undefined): void {
+  const admins = users.filter(({ roles }) => roles.includes(adminRole));
+  // The servers refuse the change when there is no administrator at all.
+  if (admins.length === 0 || admins.some(({ name, hasPassword }) => hasPassword || name === own)) return;
+  // The outcome "done" gives exit status 1, like the servers' own refusal.
+  throw new KVError(
+    "done",
+    "ErrUsers",
+    "Cannot turn users on: no administrator has a password, and this command is not logged in with the certificate of one; " +
+      'set a password with "kvraft user password", or give --cert and --key of an administrator (the servers need tls.clientCa)',
+  );
+}
 
 const disable = changingCommand(
   {
