@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
 import { cleanUp, temporaryFolder, track } from "./processes.ts";
 import { Terminal } from "./terminal.ts";
@@ -48,6 +48,9 @@ describe("dev", () => {
     expect(first.stderr).toContain("key not found");
     expect(serversOn(data)).toEqual([]);
     expect(readdirSync(data)).toEqual(expect.arrayContaining(["server1", "server2", "server3"]));
+    expect(statSync(`${data}/cluster.key`).mode & 0o777).toBe(0o600);
+    for (const n of [1, 2, 3])
+      expect(readFileSync(`${data}/server${n}.yml`, "utf8")).toMatch(/clusterKey:.*cluster\.key/s);
     // The data is kept. An error in one line is the exit status of the whole command.
     const second = await kvraft(["dev", "--data-dir", data], {
       cwd: folder,
