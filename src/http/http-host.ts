@@ -40,6 +40,7 @@ interface ServerGateway {
     origin: { readonly remote: string; readonly certificateName?: string | undefined },
     done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
   ): void;
+  auditRefusal(from: string, reason: string): void;
   askPeersForStatus(): Promise<readonly PeerAnswer[]>;
 }
 

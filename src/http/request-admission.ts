@@ -41,10 +41,12 @@ export class RequestAdmission {
     if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
-    if (login === undefined && gateway.usersAreOn)
-      throw unauthenticated(
-        "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login",
-      );
+    if (login === undefined && gateway.usersAreOn) {
+      const text =
+        "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login";
+      gateway.auditRefusal(exchange.socket.remote, text);
+      throw unauthenticated(text);
+    }
     if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
     const problem = "users are off, and other machines can reach this HTTP port";
     const advice = 'turn users on with "kvraft auth enable", or set http.allowWrites to true';

@@ -50,6 +50,11 @@ export class Gateway {
     else done({ status: "ErrWrongLeader", text: "This server belongs to no cluster yet" });
   };
 
+  /** Records in the audit log that an HTTP request was refused before it reached the service. */
+  auditRefusal(from: string, reason: string): void {
+    this.#node()?.users.audit?.refused({ request: "http", user: undefined, from, reason });
+  }
+
   /** Accepts an in-process socket as a client connection that is already authenticated as `login`. */
   accept(socket: Socket, login: Login | undefined): SocketHandler {
     const link = this.#ports.accept(socket);

@@ -36,6 +36,7 @@ const flushEveryMs = 1000;
 export class NodeUsers {
   readonly logins: Logins;
   readonly strangers: Strangers;
+  readonly audit: AuditLog | undefined;
   readonly #options: NodeUsersOptions;
   readonly #replica: Replica;
   readonly #service: KvService;
@@ -48,6 +49,7 @@ export class NodeUsers {
   constructor(options: NodeUsersOptions, replica: Replica, service: KvService, replies: Replies) {
     const { env, config, audit } = options;
     const { machine, time } = replica;
+    this.audit = audit;
     this.#options = options;
     this.#replica = replica;
     this.#service = service;
@@ -71,7 +73,7 @@ export class NodeUsers {
   tick(): void {
     const { machine, time } = this.#replica;
     const { byName, signingKeys, meta } = machine.users;
-    this.#options.audit?.tick();
+    this.audit?.tick();
     if (this.#mark !== undefined && !this.#isProposing) this.#reset(this.#mark);
     if (byName.size === 0) return;
     this.#service.gate.wallMs = time.wallMs;
@@ -90,7 +92,7 @@ export class NodeUsers {
 
   membersChanged(): void {
     const { list } = this.#replica.members.inForce;
-    this.#options.audit?.record({
+    this.audit?.record({
       event: "members",
       members: list.map(({ nodeId, address, role }) => ({ nodeId, address, role })),
     });

@@ -93,6 +93,7 @@ export class Node {
       revisionsInUse: replica.history.inUse,
       limits: config.limits,
       audit: options.audit,
+      isJoining: () => identity.state === "joined" && !members.hasAppliedOwnMembership,
     });
     const markDirty = (connection: Connection<ConnectionInfo>) => this.#dirty.mark(connection);
     const replies = new Replies({
@@ -117,6 +118,7 @@ export class Node {
       ...{ clusterId: identity.clusterId, nodeId: identity.nodeId },
       profile: ownProfile(config, level),
       ...{ clock, raft, driver, replies, leaderAddress },
+      gate: this.service.gate,
       levelInLog: () => replica.level.inLog,
       members: () => members.inForce,
       logBytesAfter: (index) => log.bytesAfter(index),
@@ -131,7 +133,7 @@ export class Node {
       others: (replyTo, reader, head) =>
         loginRequests.dispatch(replyTo, reader, head) ||
         this.#watchRequests.dispatch(replyTo, reader) ||
-        this.#memberRequests.dispatch(replyTo, reader, head.remainingMs) ||
+        this.#memberRequests.dispatch(replyTo, reader, head) ||
         this.#snapshotRequests.dispatch(replyTo, reader, head.remainingMs),
       statusJson: () => JSON.stringify(this.#status()),
     });

@@ -146,6 +146,10 @@ export class ClientRequests {
     } = this.#options;
     const type = typesOfMethods.get(replyTo.method);
     if (type === undefined) throw new DecodeError(`method ${replyTo.method} is no request of clients`);
+    if (type === "snapshot" && gate.isJoining) {
+      this.#replies.refuse(replyTo, "ErrWrongLeader", "This node has just joined, and is still catching up");
+      return false;
+    }
     const asker = { source: replyTo.connection, login: senderOf(replyTo.connection, head) };
     // This node's copy of the permissions may be stale. So for two kinds of request, check only the login here:
     // - A request that goes to the leader. The leader checks the permission.

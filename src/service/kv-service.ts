@@ -41,6 +41,8 @@ export interface KvServiceOptions {
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarder;
   readonly audit?: AuditLog | undefined;
+  /** See `Gate.isJoining`. */
+  readonly isJoining: () => boolean;
   readonly quota: Pick<Quota, "isExceeded" | "problem">;
   /** The limits may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
@@ -90,7 +92,7 @@ export class KvService {
 
   constructor(options: KvServiceOptions) {
     this.#options = options;
-    const gate = new Gate(options.machine.users, options.audit);
+    const gate = new Gate(options.machine.users, options.audit, options.isJoining);
     this.gate = gate;
     this.#ready = new ReadyReads({ ...options, gate });
     this.watches = new Watches({ ...options, gate, afterBarrier: (run) => this.afterBarrier(run) });
@@ -377,7 +379,8 @@ export class KvService {
     // stale read may skip ReadIndex.
     if (this.gate.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" ? read.range.revision : 0;
-    return revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
+    const hasState = revision === 0 ? read.isStale : revision <= this.#options.machine.revision;
+    return hasState && !this.gate.isJoining;
   }
 
   #mayForward(read: Read): boolean {

@@ -2,6 +2,9 @@ import type { ByteReader } from "../lib/codec.ts";
 import type { NodeId } from "../raft/types.ts";
 import { decodeChangeMembers, decodeJoin } from "../rpc/member-messages.ts";
 import { method } from "../rpc/method.ts";
+import type { RequestHead } from "../rpc/request.ts";
+import type { Gate } from "./access/gate.ts";
+import { senderOf } from "./access/login-requests.ts";
 import { ConfigurationChanges, type ConfigurationChangesOptions } from "./members/configuration-changes.ts";
 import { Joins, type JoinsOptions, problemOfProfile } from "./members/joins.ts";
 import { transferLeadership } from "./members/leadership-transfer.ts";
@@ -17,6 +20,7 @@ export interface MemberRequestsOptions
     JoinsOptions {
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
+  readonly gate: Pick<Gate, "refusalOf">;
 }
 
 /** A request that waits until a quorum has confirmed the leadership of this node. */
@@ -56,9 +60,9 @@ export class MemberRequests {
   /**
    * Handles a request about members. Returns false for any other request. Throws DecodeError when the request is not valid.
    */
-  dispatch(replyTo: ReplyTo, reader: ByteReader, remainingMs: number): boolean {
+  dispatch(replyTo: ReplyTo, reader: ByteReader, head: RequestHead): boolean {
     const { clock, replies } = this.#options;
-    const deadlineMs = clock.monotonicMs() + remainingMs;
+    const deadlineMs = clock.monotonicMs() + head.remainingMs;
     switch (replyTo.method) {
       case method.members:
         replies.answer(replyTo, "OK", (body) => body.text(this.#membersJson()));
@@ -66,15 +70,19 @@ export class MemberRequests {
       case method.changeMembers: {
         const change = decodeChangeMembers(reader);
         const isHeard = this.#voterChanges.heardSinceNow();
-        this.#asLeader(replyTo, () => this.#voterChanges.start(replyTo, change, isHeard, deadlineMs));
+        const permit = () => this.#permitAgain(replyTo, head, "change-members");
+        this.#asLeader(replyTo, () =>
+          this.#voterChanges.start({ replyTo, change, isHeard, permit, deadlineMs }),
+        );
         return true;
       }
       case method.transferLeader: {
         const to = reader.id();
         reader.end();
-        this.#asLeader(replyTo, () =>
-          transferLeadership(this.#options, this.#pending, replyTo, to, deadlineMs),
-        );
+        this.#asLeader(replyTo, () => {
+          if (this.#permitAgain(replyTo, head, "transfer-leader"))
+            transferLeadership(this.#options, this.#pending, replyTo, to, deadlineMs);
+        });
         return true;
       }
       case method.join: {
@@ -134,6 +142,17 @@ export class MemberRequests {
     const leader = { leader: leaderAddress(), leaderId: raft.leader };
     const removed = members().removed.map(({ nodeId, address, name }) => ({ nodeId, address, name }));
     return JSON.stringify({ clusterId, ...leader, members: progressOfMembers(this.#options), removed });
+  }
+
+  /**
+   * Returns whether the user still has the permission that was checked when the request arrived. If not, refuses the request.
+   */
+  #permitAgain(replyTo: ReplyTo, head: RequestHead, type: "change-members" | "transfer-leader"): boolean {
+    const { gate, replies } = this.#options;
+    const { connection } = replyTo;
+    const problem = gate.refusalOf({ source: connection, login: senderOf(connection, head) }, { type });
+    if (problem !== undefined) replies.refuse(replyTo, problem.status, problem.text);
+    return problem === undefined;
   }
 
   /**

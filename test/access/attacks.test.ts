@@ -5,6 +5,8 @@ import { rangeOfPrefix } from "../../src/kv/key-range.ts";
 import { decodePage, decodeRangeRead, type RangeRead } from "../../src/kv/range-read.ts";
 import { fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteReader } from "../../src/lib/codec.ts";
+import { encodeChangeMembers } from "../../src/rpc/member-messages.ts";
+import { method } from "../../src/rpc/method.ts";
 import { isStale } from "../../src/rpc/request.ts";
 import { prefix, put, UsersStage } from "./users-stage.ts";
 
@@ -71,4 +73,28 @@ test("a node that restarts after a crash, without a leader, has not forgotten th
   follower.start();
   await world.run(500);
   expect(await steal()).toBe("ErrUnauthenticated");
+});
+
+test("a change of the members that still waits is refused when its administrator has been deleted", async () => {
+  const stage = await new UsersStage(1).start();
+  const { world, root } = stage;
+  const ann = await stage.add("ann");
+  await stage.change({ type: "grant-role", user: "ann", role: "admin" });
+  const learner = world.add();
+  learner.join(world.leader!);
+  await world.run(1500);
+  const members = async (): Promise<{ nodeId: string; role: string }[]> =>
+    JSON.parse((await stage.answered(root.call(method.members, 5000, () => {}))).value!).members;
+  const { nodeId } = (await members()).find(({ role }) => role === "learner")!;
+  // The leader waits for a sign of life from the learner before it makes the change.
+  learner.mute(true);
+  const change = { promote: [{ nodeId, address: "" }], remove: [], replace: [] };
+  const promotion = ann.call(method.changeMembers, 5000, (body) => encodeChangeMembers(body, change));
+  await world.run(20);
+  await stage.change({ type: "delete-user", user: "ann" });
+  expect(promotion.status).toBeUndefined();
+  learner.mute(false);
+  expect(await stage.status(promotion)).toBe("ErrUnauthenticated");
+  expect((await members()).map(({ role }) => role).sort()).toEqual(["learner", "voter"]);
+  await world.stop();
 });

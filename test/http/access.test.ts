@@ -1,5 +1,8 @@
 import { beforeAll, describe, expect, test } from "bun:test";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { routes } from "../../src/http/api/routes.ts";
+import { until } from "../e2e/wait.ts";
 import { HttpWorld } from "./http-world.ts";
 
 // Goal: neither a stranger, nor a foreign web page, nor a user gets more through HTTP than the rules allow.
@@ -45,6 +48,24 @@ test("a port that other machines can reach takes writes only with users or with 
   expect(
     await (await HttpWorld.start(1, { ...everywhere, allowWrites: true })).statusOf("PUT /v1/kv/a"),
   ).toBe(201);
+});
+
+test("the audit log records a request without credentials", async () => {
+  const folder = mkdtempSync(`${tmpdir()}/kvraft-audit-`);
+  const auditLog = `${folder}/audit`;
+  const world = new HttpWorld(1);
+  world.serve(world.machines[0]!, {}, { auditLog });
+  const { users, auth } = world.client();
+  await world.wait(users.add("root", "secret"));
+  await world.wait(users.grant("root", "admin"));
+  await world.wait(auth.enable());
+  expect(await world.statusOf("GET /v1/snapshot")).toBe(401);
+  await until(
+    "the record",
+    () => readFileSync(auditLog, "utf8").includes('"event":"refusal","request":"http"'),
+    5000,
+  );
+  rmSync(folder, { recursive: true });
 });
 
 describe("with users", () => {

@@ -1,5 +1,5 @@
 import { openHttpPort } from "../../src/cli/server/http-port.ts";
-import type { Limits } from "../../src/config/config.ts";
+import type { Limits, ServerConfig } from "../../src/config/config.ts";
 import type { HttpSettings } from "../../src/config/http-settings.ts";
 import type { MemorySocket } from "../rpc/memory-net.ts";
 import { type Machine, World } from "../server/world.ts";
@@ -28,10 +28,10 @@ export class HttpWorld extends World {
     return this.machines.find((machine) => machine.isRunning && machine !== this.leader) ?? this.machines[0]!;
   }
 
-  serve(machine: Machine, settings: Partial<HttpSettings> = {}): void {
+  serve(machine: Machine, settings: Partial<HttpSettings> = {}, more: Partial<ServerConfig> = {}): void {
     const listen = { host: "127.0.0.1", port: 8001 + machine.place };
     const http = { listen, allowWrites: false, hosts: [], connections: 2048, ...settings };
-    const server = machine.start({ http });
+    const server = machine.start({ ...more, http });
     const log = (level: string, line: string) => void this.httpLog.push(`${level} ${line}`);
     openHttpPort(server, { ...machine.config, http }, log, { clock: machine.clock!, net: this.net });
   }

@@ -61,6 +61,7 @@ class Scene {
   });
   readonly forwarder = new Forwarder({ leader: () => undefined, request: () => {} });
   readonly service = new KvService({
+    isJoining: () => false,
     quota: { isExceeded: false, problem: "" },
     clock: this.clock,
     machine: new StateMachine(new MapStore(), 0),

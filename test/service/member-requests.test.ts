@@ -7,6 +7,8 @@ import { encodeChangeMembers, encodeJoin } from "../../src/rpc/member-messages.t
 import { method } from "../../src/rpc/method.ts";
 import { MemberRequests, type MemberRequestsOptions } from "../../src/service/member-requests.ts";
 
+const headOf = (remainingMs: number) => ({ remainingMs, options: 0, principal: 0, userGeneration: 0 });
+
 /** A driver that records the contexts of all ReadIndex calls. */
 function confirming(contexts: number[]) {
   return { isReady: true, readIndex: (context: number) => contexts.push(context) > 0, schedule: () => {} };
@@ -40,7 +42,7 @@ test("a server that asks to join while a joint configuration ends is told to try
   const body = new ByteWriter();
   encodeJoin(body, { nodeId: "3".repeat(16), address: "sim:7003" });
   const replyTo = { method: method.join, requestId: 1, connection: undefined as never };
-  requests.dispatch(replyTo, new ByteReader(body.take()), 1000);
+  requests.dispatch(replyTo, new ByteReader(body.take()), headOf(1000));
   for (const context of contexts) requests.readable(context);
   expect(statuses).toEqual(["ErrBusy"]);
 });
@@ -52,6 +54,7 @@ test("the number of waiting changes is limited, and so is the number of members 
     clock: { monotonicMs: () => 0 },
     levelInLog: () => 1,
     members: () => membersOf([{ nodeId: "1".repeat(16) as NodeId, address: "sim:7001", role: "voter" }], []),
+    gate: { refusalOf: () => undefined },
     raft: { isSettled: false, progress: new Map() },
     driver: confirming(contexts),
     replies: {
@@ -63,8 +66,8 @@ test("the number of waiting changes is limited, and so is the number of members 
     const body = new ByteWriter();
     const remove = ids.map((nodeId) => ({ nodeId, address: "" }));
     encodeChangeMembers(body, { promote: [], remove, replace: [] });
-    const replyTo = { method: method.changeMembers, requestId: 1, connection: undefined as never };
-    requests.dispatch(replyTo, new ByteReader(body.take()), 86_400_000);
+    const replyTo = { method: method.changeMembers, requestId: 1, connection: {} as never };
+    requests.dispatch(replyTo, new ByteReader(body.take()), headOf(86_400_000));
   };
   for (let count = 0; count < 1000; count++) {
     ask(["2".repeat(16)]);
@@ -98,7 +101,7 @@ test("a deposed leader that does not know it gives no final answer, and says lat
   encodeJoin(body, { nodeId: "2".repeat(16), address: "sim:7002" });
   const ask = () => {
     const replyTo = { method: method.join, requestId: 1, connection: undefined as never };
-    requests.dispatch(replyTo, new ByteReader(body.view()), 1000);
+    requests.dispatch(replyTo, new ByteReader(body.view()), headOf(1000));
   };
   ask();
   expect(told).toEqual([]);

@@ -59,6 +59,11 @@ export class KnownMembers {
     return this.inForce.list.some((member) => member.nodeId === nodeId);
   }
 
+  /** Whether this node has applied a configuration that lists it. A new server has not, until it has nearly caught up. */
+  get hasAppliedOwnMembership(): boolean {
+    return this.#applied.list.some((member) => member.nodeId === this.#options.nodeId);
+  }
+
   isRemoved(nodeId: string): boolean {
     return wasRemoved(this.#applied, nodeId);
   }

@@ -14,10 +14,21 @@ export class Gate {
   wallMs = 0;
   readonly #users: Users;
   readonly #audit: AuditLog | undefined;
+  readonly #isJoining: () => boolean;
 
-  constructor(users: Users, audit?: AuditLog) {
+  constructor(users: Users, audit?: AuditLog, isJoining = () => false) {
     this.#users = users;
     this.#audit = audit;
+    this.#isJoining = isJoining;
+  }
+
+  /**
+   * Whether this node is a new server that still applies the entries from before it joined. Its users and roles are then those
+   * of some earlier time, when authentication may have been off. So it must show no data until the leader has confirmed that
+   * it is up to date.
+   */
+  get isJoining(): boolean {
+    return this.#isJoining();
   }
 
   /** Whether authentication is enabled. */

@@ -114,7 +114,7 @@ export class Logins {
       const isComplete = isPermitted({ type: "list-users" }, service.gate.rightsOf(asker.login));
       done({ ...viewOf(users, users.userOf(asker.login), isComplete), ...(isComplete && { checksPeers }) });
     };
-    if (isStale) answer(true);
+    if (isStale && !service.gate.isJoining) answer(true);
     else service.afterBarrier(answer);
   }
 

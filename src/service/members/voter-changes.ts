@@ -15,6 +15,15 @@ const answerMsMax = 1_000;
 /** Tests whether a member is alive: it must have replied to this leader recently, and after the change was requested. */
 export type IsHeard = (nodeId: NodeId) => boolean;
 
+export interface ChangeRequest {
+  readonly replyTo: ReplyTo;
+  readonly change: ChangeMembers;
+  readonly isHeard: IsHeard;
+  /** Returns whether the user may still make the change. If not, it has refused the request. */
+  readonly permit: () => boolean;
+  readonly deadlineMs: number;
+}
+
 export interface VoterChangesOptions extends MemberProgressOptions {
   readonly clock: Clock;
   readonly replies: Replies;
@@ -64,7 +73,8 @@ export class VoterChanges {
    *
    * Refuses the change if the needed members seem to be down, or do not reply within `answerMsMax`.
    */
-  start(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
+  start(request: ChangeRequest): void {
+    const { replyTo, change, isHeard, permit, deadlineMs } = request;
     const { clock, replies } = this.#options;
     const untilMs = Math.min(deadlineMs, clock.monotonicMs() + answerMsMax);
     const settle = () => {
@@ -72,7 +82,7 @@ export class VoterChanges {
       const isWorthWaiting =
         plan.kind === "change" && !this.#hasEnough(plan, isHeard) && this.#mayGetEnough(plan);
       if (isWorthWaiting && clock.monotonicMs() < untilMs) return false;
-      this.#change(replyTo, change, isHeard, deadlineMs);
+      if (permit()) this.#change(request);
       return true;
     };
     this.#pending.add({ replyTo, deadlineMs, settle, lost: () => replies.refuseAsFollower(replyTo) });
@@ -96,7 +106,7 @@ export class VoterChanges {
     return this.#hasEnough(change, (id) => id === nodeId || raft.progress.get(id)?.isHeard === true);
   }
 
-  #change(replyTo: ReplyTo, change: ChangeMembers, isHeard: IsHeard, deadlineMs: number): void {
+  #change({ replyTo, change, isHeard, deadlineMs }: ChangeRequest): void {
     const { members, replies } = this.#options;
     const plan = planChange(members(), change);
     if (plan.kind !== "done") {

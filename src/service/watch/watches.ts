@@ -133,7 +133,7 @@ export class Watches implements HistoryListener {
     this.#sources.get(source)!.all.add(watcher);
     this.#count++;
     source.hold(bytesOf(watcher));
-    if (gate.isEnabled) afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
+    if (gate.isEnabled || gate.isJoining) afterBarrier((isCurrent) => this.#admit(watcher, isCurrent));
     else this.#begin(watcher);
     return watcher;
   }
