@@ -5,7 +5,7 @@ set -eu
 usage='Usage: install.sh [--prefix FOLDER] [--sha256 SUM] RELEASE
 
 RELEASE is the https address or the folder that has the archives and SHA256SUMS.
-  --prefix FOLDER  install as FOLDER/bin/kvraft (default: /usr/local)
+  --prefix FOLDER  install FOLDER/bin/kvraft, and the systemd unit below FOLDER/lib (default: /usr/local)
   --sha256 SUM     the checksum of the file SHA256SUMS, from a source that you trust'
 
 fail() {
@@ -68,6 +68,9 @@ main() {
   tar -xzOf "$work/$archive" "${archive%.tar.gz}/kvraft" > "$new" || fail "$archive cannot be unpacked"
   chmod 755 "$new"
   version=$("$new" version) || fail "the binary does not start on this machine (Alpine needs: apk add libstdc++)"
+  tar -xzOf "$work/$archive" "${archive%.tar.gz}/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
+  mkdir -p "$prefix/lib/systemd/system" || fail "$prefix/lib cannot be written; use sudo, or --prefix ~/.local"
+  sed "s|/usr/local/bin|$prefix/bin|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
   mv -f "$new" "$prefix/bin/kvraft"
   echo "Installed $version as $prefix/bin/kvraft"
 }

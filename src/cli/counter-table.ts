@@ -1,22 +1,28 @@
 import type { NodeStatus } from "../client/node-status.ts";
-import { alignColumns, cellOf } from "./columns.ts";
+import { type Column, narrowTable } from "./narrow-table.ts";
 
-const header = ["ADDRESS", "TURNS", "SYNCS", "ENTRIES/SYNC", "APPENDS/SYNC", "SENDS", "BYTES/SEND"];
+type Counter = keyof NonNullable<NodeStatus["counters"]>;
 
-const legend =
-  "Counted since each server's start. TURNS: of the event loop. SYNCS: log writes.\n" +
-  "APPENDS: messages with entries, to all followers. SENDS: socket writes.\n";
+const columns: readonly Column<NodeStatus>[] = [
+  { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
+  { title: "TURNS", meaning: "turns of the event loop", cell: ({ counters }) => counters?.turns },
+  { title: "SYNCS", meaning: "log writes", cell: ({ counters }) => counters?.logWrites },
+  { title: "ENTRIES/SYNC", cell: ratio("logEntries", "logWrites") },
+  {
+    title: "APPENDS/SYNC",
+    meaning: "messages with entries, to all followers",
+    cell: ratio("appends", "logWrites"),
+  },
+  { title: "SENDS", meaning: "socket writes", cell: ({ counters }) => counters?.socketWrites },
+  { title: "BYTES/SEND", cell: ratio("socketBytes", "socketWrites") },
+];
 
 /** Formats the table of `kvraft status --debug`, which shows how well each server batches its work. */
 export function counterTable(nodes: readonly NodeStatus[]): string {
-  const rows = nodes.map(({ address, counters = {} }) => {
-    const { turns, logWrites, logEntries, appends, socketWrites, socketBytes } = counters;
-    const ofLog = [logWrites, ratio(logEntries, logWrites), ratio(appends, logWrites)];
-    return [address, turns, ...ofLog, socketWrites, ratio(socketBytes, socketWrites)].map(cellOf);
-  });
-  return `${alignColumns([header, ...rows])}\n${legend}`;
+  return narrowTable(columns, nodes, ["Counted since each server's start."]);
 }
 
-function ratio(sum = 0, count = 0): string | undefined {
-  return count === 0 ? undefined : (sum / count).toFixed(1);
+function ratio(sum: Counter, count: Counter): Column<NodeStatus>["cell"] {
+  return ({ counters = {} }) =>
+    counters[count] ? ((counters[sum] ?? 0) / counters[count]).toFixed(1) : undefined;
 }

@@ -46,9 +46,13 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
 
 export { jsonField } from "../client/record-json.ts";
 
-/** Returns the object as one line of JSON. */
+/** Characters that JSON allows in a string, but that control a terminal or the direction of its text. */
+const terminalControls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
+
+/** Returns the object as one line of JSON, without any character that could control a terminal. */
 export function jsonLine(object: unknown): string {
-  return `${JSON.stringify(object)}\n`;
+  const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return `${JSON.stringify(object).replace(terminalControls, escaped)}\n`;
 }
 
 /**

@@ -3,6 +3,7 @@
 import { isUtf8 } from "../env/is-utf8.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { type Bytes, fromUtf8, toHex } from "../lib/bytes.ts";
+import type { MemberList } from "./member-list.ts";
 import type { KeyVersion } from "./scanned-record.ts";
 import type { Role, RolePermission } from "./users/user-list.ts";
 import type { WatchEvent } from "./watch/watch-event.ts";
@@ -57,4 +58,15 @@ export function roleJson({ name, permissions }: Role, encoding?: Encoding): obje
   const fieldsOf = ({ access, ...keys }: RolePermission) =>
     Object.assign({ access }, ...Object.entries(keys).map(([field, key]) => jsonField(field, key, encoding)));
   return { name, permissions: permissions.map(fieldsOf) };
+}
+
+/** Returns the list of members for JSON. Unknown values of a member, such as its lag, are left out. */
+export function memberListJson({ clusterId, leader, leaderId, members, removed }: MemberList): object {
+  return {
+    clusterId,
+    leader: leader === "" ? null : leader,
+    leaderId: leaderId === "" ? null : leaderId,
+    removed,
+    members: members.map(({ isActive, ...member }) => ({ ...member, active: isActive })),
+  };
 }

@@ -48,7 +48,7 @@ export function readDuration(
 
 /** Reads a size such as `8MiB`, or a number of bytes. Returns bytes. */
 export function readSize(from: Mapping, key: string, range: Range, otherwise: number): number | undefined {
-  const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)}, such as 64KiB or 8MiB`;
+  const wanted = `a size from ${formatSize(range.min)} to ${formatSize(range.max)} in B, KiB, MiB or GiB, such as 8MiB`;
   return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
 }
 

@@ -1,4 +1,5 @@
 import type { Socket as RawSocket, TCPSocketListener } from "bun";
+import { assert } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import { codeOf } from "./error-code.ts";
@@ -6,7 +7,9 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 
 /** A port accepts connections for at most this long in one turn of the event loop. It is the time between two heartbeats. */
 const turnMsMax = 50;
-/** A port accepts this many connections in a turn even if that takes longer, so a slow machine resets no ordinary clients. */
+/**
+ * A port accepts this many connections in a turn even if that takes longer, so a slow machine resets no ordinary clients.
+ */
 const turnConnectionsMin = 256;
 /** The wait before the next attempt, when a port cannot be opened again. */
 const retryMs = 100;
@@ -14,9 +17,10 @@ const retryMs = 100;
 /**
  * A listening TCP port. A flood of connections cannot stop the event loop for long.
  *
- * Bun 1.4.5 accepts connections until the kernel's queue is empty, and runs nothing else meanwhile. During a flood the queue is
- * never empty. Only closing the port ends Bun's loop. So when a turn has taken too long, this class closes the port and opens
- * it again at once. The kernel then resets the connections that still wait in its queue. Accepted connections stay open.
+ * Bun 1.4.5 accepts connections until the kernel's queue is empty, and runs nothing else meanwhile. During a flood the queue
+ * is never empty. Only closing the port ends Bun's loop. So when a turn has taken too long, this class closes the port and
+ * opens it again at once. The kernel then resets the connections that still wait in its queue. Accepted connections stay
+ * open.
  */
 export class BunAcceptor implements Acceptor {
   readonly port: number;
@@ -81,8 +85,12 @@ export class BunAcceptor implements Acceptor {
 
 /** Returns the IP address on which `listener` listens. Bun's types lack `getsockname`, which its node:net uses. */
 function ipOf(listener: TCPSocketListener<SocketEvents>): string {
-  const name = { address: listener.hostname };
-  (listener as unknown as { getsockname(into: object): void }).getsockname(name);
+  const name = { address: "" };
+  assert(
+    "getsockname" in listener && typeof listener.getsockname === "function",
+    "a listener tells its address",
+  );
+  listener.getsockname(name);
   return name.address;
 }
 

@@ -1,5 +1,5 @@
 import { KVError, type Outcome } from "../client/kv-error.ts";
-import type { Status } from "../kv/result-status.ts";
+import { type Status, statuses } from "../kv/result-status.ts";
 import { type HttpResponse, jsonResponse } from "./wire/response.ts";
 
 /** The failure of an HTTP request. It becomes a response with the HTTP status `status` and a JSON body. */
@@ -66,4 +66,12 @@ export function httpErrorOf(error: unknown): HttpError {
   const status =
     outcome === "unknown" ? 504 : (statusByCode.get(code) ?? (outcome === "not-done" ? 503 : 409));
   return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision });
+}
+
+/** Returns the status under which the metrics count a failed call, or undefined if the cluster has not refused it. */
+export function refusalOf(error: unknown): Status | undefined {
+  if (!(error instanceof KVError) || error.outcome === "done") return undefined;
+  if (error.outcome === "unknown") return "CommitTimeout";
+  // A call ends with "Deadline" when it has found no leader that answers.
+  return error.code === "Deadline" ? "ErrWrongLeader" : statuses.find((status) => status === error.code);
 }

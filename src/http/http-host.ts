@@ -4,6 +4,7 @@ import type { HttpSettings } from "../config/http-settings.ts";
 import type { Env } from "../env/env.ts";
 import type { Socket, SocketHandler } from "../env/net.ts";
 import type { ReloadableTls } from "../env/tls.ts";
+import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Credential, Grant } from "../kv/users/user-messages.ts";
 import type { Address } from "../lib/address.ts";
@@ -40,6 +41,8 @@ interface ServerGateway {
     origin: { readonly remote: string; readonly certificateName?: string | undefined },
     done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
   ): void;
+  /** `number` is the RPC method of the same kind of request. `arrivedMs` is a time of the monotonic clock. */
+  requestEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void;
   auditRefusal(from: string, reason: string): void;
   askPeersForStatus(): Promise<readonly PeerAnswer[]>;
 }

@@ -1,8 +1,10 @@
 import type { KVClient } from "../client/kv-client.ts";
+import type { Status } from "../kv/result-status.ts";
+import { method } from "../rpc/method.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { findRoute } from "./api/routes.ts";
 import { consoleFile } from "./console/console-files.ts";
-import { HttpError, httpErrorOf } from "./http-error.ts";
+import { HttpError, httpErrorOf, refusalOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
 import { jsonBytesMax, publicBodyBytesMax } from "./http-limits.ts";
 import { LocalClients } from "./local-clients.ts";
@@ -71,7 +73,9 @@ export class HttpServer {
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     const release = admission.reserve(route.counts ?? "requests", body.length);
+    const arrivedMs = host.env.clock.monotonicMs();
     let client: KVClient | undefined;
+    let refusal: Status | undefined;
     try {
       return await route.answer({
         ...{ host, given, headers: head.headers, body, exchange, turns, admission },
@@ -80,7 +84,12 @@ export class HttpServer {
           return client;
         },
       });
+    } catch (error) {
+      refusal = refusalOf(error);
+      throw error;
     } finally {
+      if (route.kind !== undefined)
+        host.gateway.requestEnded(method[route.kind], arrivedMs, exchange.socket.remote, refusal);
       // An ordinary request frees its concurrency slot before the response is sent, so that slow readers cannot hold all
       // slots. A watch or a backup keeps its slot until its response ends.
       if (route.counts === undefined) release();

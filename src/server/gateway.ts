@@ -8,6 +8,7 @@ import type { CallResult } from "../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../rpc/request.ts";
 import type { Logins } from "../service/access/logins.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
+import type { RequestMeter } from "../service/request-meter.ts";
 import type { Node } from "./node.ts";
 import type { ServerPorts } from "./server-ports.ts";
 
@@ -64,13 +65,17 @@ export class Gateway {
 
   /**
    * Called after the handshake of any connection. HTTP clients use in-process connections, which `accept` creates. Such a
-   * connection now gets the login of its HTTP client, and its requests will count as HTTP requests in the metrics.
+   * connection now gets the login of its HTTP client. The metrics ignore its requests: see `requestEnded`.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;
     context!.login = this.#logins.get(link);
-    context!.series = this.#node()?.requestMeter.byProtocol.http;
+    context!.series = undefined;
   }
+
+  /** Counts an HTTP request in the metrics, and logs it if it was slow. */
+  readonly requestEnded: RequestMeter["httpEnded"] = (...request) =>
+    this.#node()?.requestMeter.httpEnded(...request);
 
   /** Asks the other members for their status. Concurrent calls share one round of requests, so they cannot flood a peer. */
   askPeersForStatus(): Promise<PeerAnswer[]> {

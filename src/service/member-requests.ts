@@ -145,7 +145,8 @@ export class MemberRequests {
   }
 
   /**
-   * Returns whether the user still has the permission that was checked when the request arrived. If not, refuses the request.
+   * Returns whether the user still has the permission that was checked when the request arrived. If not, refuses the
+   * request.
    */
   #permitAgain(replyTo: ReplyTo, head: RequestHead, type: "change-members" | "transfer-leader"): boolean {
     const { gate, replies } = this.#options;

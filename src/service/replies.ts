@@ -111,7 +111,9 @@ export class Replies {
     if (body === undefined) return;
     const { series, level = 1 } = replyTo.connection.context ?? {};
     const leader = this.#options.leaderAddress();
-    if (series !== undefined) this.meter.refused(series[replyTo.method], status, leader !== "");
+    // The client sends such a request again at once, and only that attempt counts in the metrics of requests.
+    const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
+    if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
     // Replace a status that an older client does not know, because that client would treat the reply as corrupt.
     const known = level < usersLevel ? (olderStatuses[status] ?? status) : status;
     encodeRefusal(body, statusNumber(known), {
@@ -122,7 +124,8 @@ export class Replies {
       ...(status === "ErrSessionEnded" ? { timeMs: facts.leaseMs ?? this.#options.leaseMs() } : {}),
       ...(facts.oldestRevision === undefined ? {} : { oldestRevision: facts.oldestRevision }),
     });
-    this.end(replyTo);
+    if (isRedirect) this.#send(replyTo);
+    else this.end(replyTo);
   }
 
   refuseAsFollower(replyTo: ReplyTo, why = "This node does not lead"): void {
@@ -148,9 +151,14 @@ export class Replies {
     connection.cancel();
   }
 
-  end({ connection, method, arrivedMs }: ReplyTo): void {
+  end(replyTo: ReplyTo): void {
+    const { connection, method, arrivedMs } = replyTo;
     const series = connection.context?.series?.[method];
     if (series !== undefined && arrivedMs !== undefined) this.meter.answered(series, arrivedMs, connection);
+    this.#send(replyTo);
+  }
+
+  #send({ connection }: ReplyTo): void {
     connection.end();
     this.#options.markDirty(connection);
   }

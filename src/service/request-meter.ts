@@ -95,15 +95,23 @@ export class RequestMeter {
     series.group.count++;
   }
 
-  /**
-   * Counts a refused request. A redirect to a known leader is normal, and does not add to `failedWrites` or `failedReads`.
-   */
-  refused(series: RequestSeries | undefined, status: Status, knowsLeader: boolean): void {
+  /** Counts a refused request. Without `series`, it does not add to `failedWrites` or `failedReads`. */
+  refused(series: RequestSeries | undefined, status: Status): void {
     this.refusals[statusNumber(status)]!++;
-    const isExpected = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && knowsLeader);
-    if (series === undefined || isExpected || !(isRetryable(status) || status === "ErrLevelDB")) return;
+    if (series === undefined || !(isRetryable(status) || status === "ErrLevelDB")) return;
     if (series.isWrite) this.failedWrites++;
     else this.failedReads++;
+  }
+
+  /**
+   * Counts one HTTP request that has just ended, however many attempts it has needed. `number` is the RPC method of its
+   * kind.
+   */
+  httpEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void {
+    const series = this.byProtocol.http[number]!;
+    if (refusal !== undefined) this.refused(series, refusal);
+    this.answered(series, arrivedMs, { remote });
+    this.#options.schedule();
   }
 
   /** Records the latencies of the requests answered in this event loop turn. Call after their replies were sent. */

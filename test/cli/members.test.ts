@@ -32,6 +32,14 @@ describe("member list", () => {
     expect(out).toContain("127.0.0.1:5004  learner  -      -\n");
   });
 
+  test("names a member that does not answer", async () => {
+    const world = worldWithLearner(0);
+    Object.assign(world.client.memberList[1]!, { isActive: false });
+    expect((await world.run("member", "list")).out).toContain(
+      "\n127.0.0.1:5002 does not answer the leader.\n",
+    );
+  });
+
   test("is JSON with -o json", async () => {
     const world = new World();
     world.client.memberList.splice(1);

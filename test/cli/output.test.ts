@@ -1,5 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { commands } from "../../src/cli/commands.ts";
+import { jsonLine } from "../../src/cli/output.ts";
 import { labelOf } from "../../src/cli/prompt/cluster-label.ts";
 import { withShortLines } from "../../src/cli/prompt/short-lines.ts";
 import { KVError } from "../../src/client/kv-error.ts";
@@ -143,4 +144,8 @@ test("the prompt names the first endpoint that answers, and the leader", () => {
   expect(labelOf([node("a:1", "follower"), node("a:2", "leader")]).text).toBe("a:1 (leader :2)");
   expect(labelOf([node("a:1", "follower"), node("ab:1", "leader")]).text).toBe("a:1 (leader ab:1)");
   expect(labelOf([node("a:1", "follower"), node("a:2")]).text).toBe("a:1 (no leader)");
+});
+
+test("JSON escapes the characters that control a terminal", () => {
+  expect(jsonLine({ value: "\u009b2J\u202eé" })).toBe('{"value":"\\u009b2J\\u202eé"}\n');
 });

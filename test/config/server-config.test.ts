@@ -340,7 +340,7 @@ describe("a configuration with a problem", () => {
     [
       "a size that is not a size",
       `me: 0\n${three}limits: {valueBytes: 8MB}\n`,
-      'n.yml:6: limits.valueBytes: found "8MB"; wanted a size from 1B to 16MiB, such as 64KiB or 8MiB',
+      'n.yml:6: limits.valueBytes: found "8MB"; wanted a size from 1B to 16MiB in B, KiB, MiB or GiB, such as 8MiB',
     ],
     [
       "a largest value that does not fit into a log segment",

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { sampleIn } from "../server/scrape.ts";
 import { kvraft } from "./binary.ts";
 import { monitoredCluster } from "./monitored-cluster.ts";
-import { cleanUp } from "./processes.ts";
+import { cleanUp, temporaryFolder } from "./processes.ts";
 import { until } from "./wait.ts";
 
 // Goal: what only real processes and sockets can show. test/server/monitor.test.ts has the rest.
@@ -40,6 +40,16 @@ test("a suspended server shows in the metrics of its peer, and afterwards in its
   expect(entries.filter(({ level }) => level !== "warn")).toEqual([]);
   expect(entries.some(({ message }) => /^The event loop stood still for \d+ ms/.test(message))).toBe(true);
 }, 60_000);
+
+test("an error in a file that asks for JSON logs is JSON", async () => {
+  const path = `${temporaryFolder()}/server.yml`;
+  await Bun.write(path, "me: 0\nservers: [{ip: 127.0.0.1, port: 1}]\nlogFormat: json\ndataDri: x\n");
+  const { code, stderr } = await kvraft(["server", path]);
+  expect([code, JSON.parse(stderr)]).toMatchObject([
+    2,
+    { level: "error", message: expect.stringContaining("dataDri") },
+  ]);
+});
 
 test("a wrong flag of the log is one line in the format that was asked for", async () => {
   const env = { KVRAFT_ME: "0", KVRAFT_SERVERS: "[{ip: 127.0.0.1, port: 1}]" };

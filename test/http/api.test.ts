@@ -189,9 +189,9 @@ test("a compacted revision is gone", async () => {
 
 test("a follower tells about the whole cluster", async () => {
   expect((await json("GET /v1/members")).members).toMatchObject([
-    { isActive: true },
-    { isActive: true },
-    { isActive: true },
+    { active: true },
+    { active: true },
+    { active: true },
   ]);
   const { writes } = await json("GET /v1/figures");
   await putAll(["counted"]);

@@ -93,3 +93,19 @@ test("beyond the quota, a put gets 507 and a delete passes", async () => {
   await world.skip(3);
   expect([await world.statusOf("PUT /v1/kv/b"), await world.statusOf("DELETE /v1/kv/a")]).toEqual([507, 200]);
 });
+
+test("the metrics count a request once, by its own kind, with all the time that it has waited for a leader", async () => {
+  const world = await HttpWorld.start(3);
+  const at = world.follower;
+  for (const line of ["PUT /v1/kv/a", "GET /v1/kv/a", "DELETE /v1/kv/a"]) await world.ask(line, { at });
+  for (const machine of world.machines) if (machine !== at) machine.crash();
+  await world.run(1500);
+  expect(await world.statusOf("PUT /v1/kv/a", { at })).toBe(503);
+  const { body } = await world.ask("GET /metrics", { at });
+  const value = (name: string) => Number(body.split(`\nkvraft_${name} `)[1]!.split("\n")[0]);
+  const ofKind = (part: string, kind: string) =>
+    value(`request_duration_seconds_${part}{protocol="http",kind="${kind}"}`);
+  expect(["put", "get", "delete", "transaction"].map((kind) => ofKind("count", kind))).toEqual([2, 1, 1, 0]);
+  expect(ofKind("sum", "put")).toBeGreaterThan(4);
+  expect(value("proposals_failed_total")).toBe(1);
+});

@@ -137,3 +137,16 @@ test("steps beyond the time of a turn wait for later turns, in order, but a shor
 test("a header loses the spaces and tabs around its value, and keeps the byte 0xA0", () => {
   expect(parseRequestHead(`${put}Name: \t\xa0a b\xa0 \t`).headers.get("name")).toBe("\xa0a b\xa0");
 });
+
+test("the number of log lines that were left out appears without a further connection", async () => {
+  const world = await HttpWorld.start(1, { connections: 8 });
+  for (let count = 0; count < 38; count++) world.connect();
+  await world.skip(12);
+  expect(world.httpLog.at(-1)).toMatch(/8 connections are open, which is the most \(and \d+ more\)$/);
+});
+
+test("a request whose lines end without a carriage return gets 400 at once", async () => {
+  const world = await HttpWorld.start(1);
+  const { status, received } = await world.connect("GET /version HTTP/1.1\nHost: localhost\n\n").end();
+  expect([status, received]).toEqual([400, expect.stringContaining("CR LF")]);
+});

@@ -10,6 +10,7 @@ async function releaseOf(program: string, target = `linux-${process.arch}`) {
   const folder = temporaryFolder();
   const name = `kvraft-1.2.3-${target}`;
   await Bun.write(`${folder}/${name}/kvraft`, `#!/bin/sh\n${program}\n`);
+  await Bun.write(`${folder}/${name}/ops/systemd/kvraft.service`, Bun.file("ops/systemd/kvraft.service"));
   await $`tar czf ${name}.tar.gz ${name} && sha256sum ${name}.tar.gz > SHA256SUMS`.cwd(folder);
   const sum = (await $`sha256sum SHA256SUMS`.cwd(folder).text()).slice(0, 64);
   return { folder, sum, archive: `${folder}/${name}.tar.gz` };
@@ -21,6 +22,9 @@ test("install.sh replaces the binary only with a verified one that starts", asyn
   const good = await releaseOf("echo good");
   expect(await install("--sha256", good.sum, good.folder).text()).toBe(
     `Installed good as ${prefix}/bin/kvraft\n`,
+  );
+  expect(await Bun.file(`${prefix}/lib/systemd/system/kvraft.service`).text()).toContain(
+    `ExecStart=${prefix}/bin/kvraft`,
   );
 
   const refuses = async (reason: string, ...args: string[]) => {

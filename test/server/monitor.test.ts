@@ -1,4 +1,5 @@
 import { expect, spyOn, test } from "bun:test";
+import { RawClient } from "../service/raw-client.ts";
 import { failing, isReady, metric } from "./scrape.ts";
 import { World } from "./world.ts";
 
@@ -54,6 +55,14 @@ test("the metrics count each request once, by its kind, and name no key", async 
   expect(body).not.toContain("secret");
   for (const name of ["commit", "apply", "log_sync"])
     expect(metric(leader, `${name}_duration_seconds_count`)).toBeGreaterThan(2);
+});
+
+test("a request that a follower redirects to the leader counts only at the leader", async () => {
+  const { world, followers } = await cluster();
+  const reply = new RawClient(world, followers[0]!).put("k", "v");
+  await world.until(() => reply.status === "ErrWrongLeader", "the redirect");
+  expect(followers[0]!.server!.monitor.summary()).toMatchObject({ writes: 0, refusals: 1 });
+  expect(metric(followers[0]!, "proposals_failed_total")).toBe(0);
 });
 
 test("a wrong clock shows on its own node", async () => {

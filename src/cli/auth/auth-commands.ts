@@ -40,8 +40,9 @@ function checkLockOut(users: readonly User[], own: string | undefined): void {
   throw new KVError(
     "done",
     "ErrUsers",
-    "Cannot turn users on: no administrator has a password, and this command is not logged in with the certificate of one; " +
-      'set a password with "kvraft user password", or give --cert and --key of an administrator (the servers need tls.clientCa)',
+    "Cannot turn users on: no administrator has a password, and this command is not logged in with the certificate of " +
+      'one; set a password with "kvraft user password", or give --cert and --key of an administrator (the servers then ' +
+      "need tls.clientCa)",
   );
 }
 

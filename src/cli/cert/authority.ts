@@ -67,8 +67,8 @@ export async function issue(
  * Returns the new text of a file with revocation lists. It has one list of `ca`, with `certificates` and all that `ca` has
  * revoked in the previous text, `before`. The lists of other CAs stay, because the file has two while a CA is replaced.
  *
- * The list stays valid until the CA expires, because an expired list would lock everybody out. Throws if `before` has no list
- * of `ca`.
+ * The list stays valid until the CA expires, because an expired list would lock everybody out. Throws if `before` has no
+ * list of `ca`.
  */
 export async function revoke(ca: KeyPair, certificates: readonly string[], before?: string): Promise<string> {
   const { issuer, signer, keyId } = await open(ca);

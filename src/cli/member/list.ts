@@ -1,4 +1,5 @@
 import type { MemberList, MemberStatus } from "../../client/member-list.ts";
+import { memberListJson } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { type Column, narrowTable } from "../narrow-table.ts";
@@ -31,7 +32,9 @@ export const memberListCommand: Command = {
     withClient(context, call.settings, async (client) => {
       const list = await client.members();
       context.stdout.write(
-        call.settings.format === "json" ? listJson(list) : narrowTable(columns, list.members),
+        call.settings.format === "json"
+          ? jsonLine(memberListJson(list))
+          : narrowTable(columns, list.members, notesOf(list)),
       );
       return exitStatus.done;
     }),
@@ -47,13 +50,8 @@ const columns: readonly Column<MemberStatus>[] = [
   { title: "NAME", isOptional: true, isLong: true, cell: ({ name }) => name },
 ];
 
-/** Returns the list of members as one line of JSON. Unknown values of a member, such as its lag, are left out. */
-function listJson({ clusterId, leader, leaderId, members, removed }: MemberList): string {
-  return jsonLine({
-    clusterId,
-    leader: leader === "" ? null : leader,
-    leaderId: leaderId === "" ? null : leaderId,
-    removed,
-    members: members.map(({ isActive, ...member }) => ({ ...member, active: isActive })),
-  });
+function notesOf({ leader, members }: MemberList): string[] {
+  if (leader === "") return ["The cluster has no leader now, so this list may be out of date."];
+  const silent = members.filter(({ isActive }) => isActive === false);
+  return silent.map(({ address }) => `${address} does not answer the leader.`);
 }

@@ -49,6 +49,19 @@ export async function readServerConfig(
   return (await readSource(context, source, warn)).config;
 }
 
+/**
+ * Returns the log format for errors in the configuration. The file may not even be valid YAML, so this function only
+ * searches it for the line that sets the format. Throws like `readServerConfig` if the file cannot be read.
+ */
+export async function earlyLogFormat(
+  context: Context,
+  { path, flags }: ServerSource,
+): Promise<"text" | "json"> {
+  const given = new GivenSettings({ ...context.environment }, flags).find("logFormat")?.text;
+  if (given !== undefined || path === undefined) return given === "json" ? "json" : "text";
+  return /^[^#\n]*\blogFormat["']?\s*:\s*["']?json\b/m.test(await textOf(context, path)) ? "json" : "text";
+}
+
 /** Like `readServerConfig`, but returns each setting with the source of its value. */
 export async function readServerSettings(context: Context, source: ServerSource): Promise<UsedSetting[]> {
   return (await readSource(context, source)).given.used;

@@ -1,5 +1,4 @@
 import type { LogLevel, ServerConfig } from "../../config/config.ts";
-import { GivenSettings } from "../../config/given-settings.ts";
 import { BunClock } from "../../env/bun-clock.ts";
 import { type Address, formatAddress, parseFindableAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
@@ -10,7 +9,7 @@ import { exitStatus, exitStatusOf } from "../exit-status.ts";
 import { printDone } from "../output.ts";
 import { ServerLog } from "./log.ts";
 import { notifySystemd } from "./notify-systemd.ts";
-import { checkSource, readServerConfig, type ServerSource } from "./server-file.ts";
+import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";
 import { ServerReload } from "./server-reload.ts";
 
 /**
@@ -123,10 +122,8 @@ interface RunOptions {
 /** Reads the configuration and runs the server. If the server cannot start, writes the error to the server's log. */
 async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
   const serverLog = new ServerLog(context.stderr, new BunClock());
-  // Take the log format from flags and variables first, so that it also applies to errors in the configuration file.
-  const given = new GivenSettings({ ...context.environment }, source.flags);
-  if (given.find("logFormat")?.text === "json") serverLog.logFormat = "json";
   try {
+    serverLog.logFormat = await earlyLogFormat(context, source);
     const warnings: string[] = [];
     const config = await readServerConfig(context, source, (text) => warnings.push(text));
     serverLog.logLevel = config.logLevel;

@@ -1,4 +1,5 @@
 import { statusOfReply } from "../../client/cluster-status.ts";
+import { memberListJson } from "../../client/record-json.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../http-error.ts";
 import { type HttpResponse, jsonResponse } from "../wire/response.ts";
@@ -30,7 +31,7 @@ export const clusterRoutes: readonly Route[] = [
     name: "members",
     summary: "List the members, each with its role and its lag",
     responses: { 200: "Members" },
-    answer: async ({ client }) => jsonResponse(await client.members()),
+    answer: async ({ client }) => jsonResponse(memberListJson(await client.members())),
   },
   {
     method: "GET",

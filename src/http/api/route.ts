@@ -38,6 +38,8 @@ export interface Route {
   readonly isPublic?: true;
   /** Which concurrency limit in `connectionShares` applies to this route. Default: "requests". */
   readonly counts?: Counted;
+  /** The kind under which the metrics count a request. Only routes that read or write keys have one. */
+  readonly kind?: "get" | "range" | "put" | "delete" | "propose";
   /** Handles a request to this route. Fails with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;
 }

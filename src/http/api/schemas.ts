@@ -121,11 +121,11 @@ export const schemas = {
   ),
   Members: open({
     clusterId: text,
-    leader: text,
+    leader: { type: ["string", "null"] },
     members: listOf(
       open(
         { nodeId: text, address: text, role: oneOf("voter", "incoming", "outgoing", "learner") },
-        { name: text, lag: whole, isActive: truth },
+        { name: text, lag: whole, active: truth },
       ),
     ),
   }),

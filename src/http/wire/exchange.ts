@@ -170,6 +170,8 @@ export class Exchange {
       const at = input.view.indexOf(end, from, "latin1");
       if (at >= 0 && at <= bytesMax) return input.take(at + end.length).toString("latin1", 0, at);
       if (input.length >= bytesMax + end.length) return undefined;
+      if (input.view.includes("\n\n", from, "latin1"))
+        throw badRequest("a line ends with LF, must end with CR LF");
       from = Math.max(0, input.length - end.length);
     }
   }

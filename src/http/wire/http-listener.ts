@@ -168,6 +168,7 @@ export class HttpListener implements StreamOwner {
   #closeOverdue(): void {
     const nowMs = this.clock.monotonicMs();
     for (const stream of this.#streams) if (stream.deadlineMs <= nowMs) stream.terminate();
+    for (const log of [this.#warnings, this.#bugs]) log.check();
     if (this.#collections-- > 0) this.#options.env.collect?.();
     this.#sweep = this.clock.after(sweepEveryMs, () => this.#closeOverdue());
   }

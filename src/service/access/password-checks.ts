@@ -103,8 +103,9 @@ export class PasswordChecks {
           for (const each of later) this.check(each);
         }),
       drop: () => {
-        // The answer "busy" does not count as a failed login. But the fast check above would still accept the right password.
-        // So an attacker could guess without any delay, and read "busy" as "wrong". To prevent that, delete the cached digest.
+        // The answer "busy" does not count as a failed login. But the fast check above would still accept the right
+        // password. So an attacker could guess without any delay, and read "busy" as "wrong". To prevent that, delete the
+        // cached digest.
         if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
         for (const each of [attempt, ...later]) each.done(busy);
