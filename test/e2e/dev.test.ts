@@ -45,6 +45,7 @@ describe("dev", () => {
     expect(nodes).toHaveLength(3);
     expect(nodes.filter((node) => / leader /.test(node))).toHaveLength(1);
     expect(first.stderr).toContain("Starting 3 servers: 127.0.0.1:");
+    expect(first.stderr).toContain("Console and HTTP API: http://127.0.0.1:");
     expect(first.stderr).toContain("key not found");
     expect(serversOn(data)).toEqual([]);
     expect(readdirSync(data)).toEqual(expect.arrayContaining(["server1", "server2", "server3"]));

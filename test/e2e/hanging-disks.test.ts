@@ -1,7 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { sampleIn } from "../server/scrape.ts";
 import { Cluster } from "./cluster.ts";
+import { freePorts } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
 import { until } from "./wait.ts";
@@ -15,11 +17,13 @@ afterAll(cleanUp);
 class HangingCluster {
   static async start(): Promise<HangingCluster> {
     const cluster = new Cluster({ limits: smallLimits });
+    const httpPorts = freePorts(3);
     for (const [index, server] of cluster.servers.entries()) {
       mkdirSync(folderOf(cluster, index));
       server.environment = {
         BUN_OPTIONS: `--preload=${join(import.meta.dir, "hanging-syncs.js")}`,
         KVRAFT_TEST_HANGS: folderOf(cluster, index),
+        KVRAFT_HTTP_LISTEN: `127.0.0.1:${httpPorts[index]}`,
       };
       server.start();
     }
@@ -32,6 +36,13 @@ class HangingCluster {
 
   private constructor(cluster: Cluster) {
     this.cluster = cluster;
+  }
+
+  /** Returns the body of the answer to an HTTP request. */
+  async ask(index: number, path: string): Promise<string> {
+    return (
+      await fetch(`http://${this.cluster.servers[index]!.environment["KVRAFT_HTTP_LISTEN"]}${path}`)
+    ).text();
   }
 
   hang(index: number, what: "store" | "log" | "names"): void {
@@ -141,6 +152,10 @@ test("a follower whose log or store hangs delays no client, and stops when it is
   await until("a store that hangs", () => cluster.logOf(two).includes("The store has done nothing"));
   await until("the stall in the status", async () =>
     /The store has done nothing for \d+ ms/.test(String((await cluster.status())[two]!.problems)),
+  );
+  expect(await hanging.ask(two, "/readyz")).toMatch(/The store has done nothing for \d+ ms/);
+  expect(sampleIn(await hanging.ask(two, "/metrics"), 'stall_seconds{part="store"}')).toBeGreaterThanOrEqual(
+    1,
   );
   expect(writes.slowest()).toBeLessThan(boundMs);
   await writes.stop();

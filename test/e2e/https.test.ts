@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
-import { randomBytes } from "node:crypto";
+import { randomBytes, X509Certificate } from "node:crypto";
 import { copyFileSync } from "node:fs";
+import { sampleIn } from "../server/scrape.ts";
 import { type CertificateFiles, days, TestCa } from "../tls/certificates.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
@@ -65,6 +66,14 @@ beforeAll(async () => {
   await client.auth.enable();
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
+
+test("the metrics tell when the certificate expires", async () => {
+  const { validTo } = new X509Certificate(await Bun.file(own.cert).text());
+  const metrics = await curl(root, "/metrics");
+  expect(sampleIn(metrics, 'certificate_expiry_timestamp_seconds{use="tls"}')).toBe(
+    Date.parse(validTo) / 1000,
+  );
+});
 
 test("plain HTTP, and a missing, expired or self-signed certificate, get the reason", async () => {
   expect(await (await fetch(`http://${address}/version`)).text()).toContain("begin the URL with https://");
