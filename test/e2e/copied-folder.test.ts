@@ -2,11 +2,13 @@ import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { BunDisk } from "../../src/env/bun-disk.ts";
+import { Prng } from "../../src/env/prng.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import { BootMemory } from "../../src/replica/boots/boot-memory.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
+import { startProxied } from "./proxied-cluster.ts";
 import { ServerProcess } from "./server-process.ts";
 import { until } from "./wait.ts";
 
@@ -165,6 +167,7 @@ test("a complete copy does not take the place of a running original, whether lea
     );
     await Bun.sleep(4000);
     expect(second.isRunning).toBe(true);
+    expect(cluster.logOf(index)).not.toContain("The cluster looks for this node");
     await second.kill9();
     rmSync(copy, { recursive: true });
   }
@@ -174,6 +177,25 @@ test("a complete copy does not take the place of a running original, whether lea
     expect(cluster.logOf(index)).not.toContain("admitted start 2");
   }
   await putAll(cluster, "more");
+  await expectAll(cluster, "key");
+}, 60_000);
+
+test("a complete copy waits at a member that has lost its link to the original, while the third member hears it", async () => {
+  await using cluster = new Cluster();
+  const proxies = await startProxied(cluster, new Prng(1));
+  await putAll(cluster, "before");
+  const leader = await cluster.awaitLeader();
+  const cutOff = (leader + 1) % 3;
+  await cluster.awaitEqual();
+  const second = copyOf(cluster, leader, copyFolder(cluster, leader));
+  second.start();
+  await until("the copy waits", () => second.log.includes("this process waits"));
+  proxies.rows[leader]![cutOff]!.close();
+  proxies.rows[cutOff]![leader]!.close();
+  await Bun.sleep(2000);
+  expect(cluster.logOf(cutOff)).not.toContain("admitted start 2");
+  await putAll(cluster, "key");
+  await second.kill9();
   await expectAll(cluster, "key");
 }, 60_000);
 

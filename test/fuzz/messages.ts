@@ -559,8 +559,19 @@ function randomBootMessage(prng: Prng): BootMessage {
   const some = <Item>(make: () => Item): Item[] => Array.from({ length: prng.int(0, 3) }, make);
   const maybe = () => (prng.chance(1, 2) ? boot() : undefined);
   const nodeId = randomId(prng) as NodeId;
+  const process = { nodeId: randomId(prng) as NodeId, bootId: randomId(prng) };
   return prng.pick<BootMessage>([
     { kind: "ask-folder", boots: some(boot) },
+    { kind: "ask-release", ...process },
+    {
+      ...{ kind: "release-answer", ...process, isReleased: prng.chance(1, 2) },
+      remembered: {
+        admitted: boot(),
+        replicated: undefined,
+        term: prng.int(0, 100),
+        index: prng.int(0, 100),
+      },
+    },
     { kind: "folder-answer", answers: some(() => ({ boot: boot(), isHeld: prng.chance(1, 2) })) },
     { kind: "ask-member", nodeId },
     {

@@ -30,6 +30,9 @@ class World {
   readonly syncs: (() => void)[] = [];
   readonly events: string[] = [];
   readonly admission: Admission;
+  mayAskRelease = true;
+  /** By member and node: the boot in the last question, if that was `ask-release`. */
+  readonly #releases = new Map<string, string | undefined>();
   #sent: { readonly to: string; readonly message: BootMessage }[] = [];
 
   constructor() {
@@ -49,8 +52,12 @@ class World {
       ...{ clock, boots, memory, silenceMs },
       replicated: (nodeId) => this.replicated.get(nodeId),
       isMember: (nodeId) => this.members.has(nodeId),
-      send: (_, bootId, message) => {
+      mayAskRelease: () => this.mayAskRelease,
+      hangUp: (_, bootId) => connected.delete(bootId),
+      send: (to, bootId, message) => {
         if (!connected.has(bootId)) return false;
+        if (message.kind === "ask-release") this.#releases.set(to + message.nodeId, message.bootId);
+        if (message.kind === "ask-member") this.#releases.delete(to + message.nodeId);
         this.#sent.push({ to: bootId[0]!, message });
         return true;
       },
@@ -92,12 +99,18 @@ class World {
     this.hear(nodeId, from, { kind: "folder-answer", answers });
   }
 
-  answerMember(from: NodeId, fromBoot: Boot, about: NodeId, remembered: Partial<Remembered>): void {
-    this.hear(from, fromBoot, {
-      kind: "member-answer",
-      nodeId: about,
-      remembered: { ...nothing, ...remembered },
-    });
+  /** Answers the last question to the member `from` about the node `about`. */
+  answerMember(
+    from: NodeId,
+    fromBoot: Boot,
+    about: NodeId,
+    remembered: Partial<Remembered>,
+    isReleased = true,
+  ): void {
+    const bootId = this.#releases.get(from + about);
+    const answer = { nodeId: about, remembered: { ...nothing, ...remembered } };
+    if (bootId === undefined) this.hear(from, fromBoot, { kind: "member-answer", ...answer });
+    else this.hear(from, fromBoot, { kind: "release-answer", bootId, isReleased, ...answer });
   }
 
   pass(ms: number): void {
@@ -113,7 +126,9 @@ class World {
     const sent = this.#sent.splice(0).map(({ to, message }) => {
       if (message.kind === "ask-folder")
         return `${to}: holds ${message.boots.map(({ id }) => id[0]).join("") || "-"}?`;
-      if (message.kind === "ask-member") return `${to}: about ${message.nodeId[0]}?`;
+      if (message.kind === "ask-member" || message.kind === "ask-release")
+        return `${to}: about ${message.nodeId[0]}?`;
+      if (message.kind === "release-answer") return `${to}: ${message.isReleased ? "released" : "held"}`;
       return `${to}: ${message.kind}`;
     });
     return [...this.events.splice(0), ...sent];
@@ -427,6 +442,139 @@ test("a check waits for a node that is no known member, but such a node cannot p
   world.pass(silenceMs / 2);
   expect(world.events).toEqual(["admitted 1 e", "admitted 2 b"]);
 });
+
+/**
+ * The process `a` of node 2 is admitted and has lost its connection. Its copy `b` is held by node 3, which still hears `a`.
+ */
+function withHeldCopy(): World {
+  const world = new World();
+  world.admit(n2, startOf(a));
+  world.meet(n3, startOf(third));
+  world.sync();
+  world.answerMember(n2, a, n3, {});
+  world.connected.delete(a.id);
+  world.meet(n2, startOf(b));
+  world.answerFolder(n2, b, a);
+  world.sync();
+  world.take();
+  world.answerMember(n3, third, n2, { admitted: a }, false);
+  world.sync();
+  return world;
+}
+const third = boot(1, "d");
+
+test("a copy waits as long as another member still hears the original, and its boot is not kept meanwhile", () => {
+  const world = withHeldCopy();
+  for (let round = 0; round < 20; round++) {
+    world.pass(300);
+    world.answerMember(n3, third, n2, { admitted: a }, false);
+    world.sync();
+  }
+  expect([world.events, world.known.get(n2)!.boot]).toEqual([["two are 2"], a]);
+  expect(world.take()).toContain("b: waiting");
+  world.answerMember(n3, third, n2, { admitted: a });
+  world.answerFolder(n2, b, a);
+  world.sync();
+  expect(world.admission.isAdmitted(n2, b.id)).toBe(false);
+  world.answerMember(n3, third, n2, { admitted: a });
+  world.answerFolder(n2, b, a);
+  expect(world.admission.isAdmitted(n2, b.id)).toBe(true);
+});
+
+test("the original counts again as soon as it is back, while its copy is held", () => {
+  const world = withHeldCopy();
+  world.meet(n2, startOf(a));
+  expect(world.admission.isAdmitted(n2, a.id)).toBe(true);
+});
+
+test("a process that is held by a silent member goes on without that member", () => {
+  const world = withHeldCopy();
+  world.pass(silenceMs + 300);
+  expect(world.take()).toContain("b: holds a?");
+});
+
+test("a held process lets another process of its node be checked", () => {
+  const world = new World();
+  world.admit(n3, startOf(third));
+  world.meet(n2, startOf(b));
+  world.sync();
+  world.meet(n2, startOf(a));
+  for (let round = 0; round < 4; round++) {
+    world.answerMember(n3, third, n2, { admitted: a }, false);
+    world.pass(300);
+    world.sync();
+  }
+  world.answerMember(n3, third, n2, { admitted: a });
+  expect(world.events).toEqual(["admitted 2 a"]);
+});
+
+test("a member gives up a process for another member only when it is silent, and then never counts it again", () => {
+  const world = new World();
+  world.admit(n2, startOf(a));
+  world.connected.add(third.id);
+  const ask = ({ id }: Boot) => {
+    world.hear(n3, third, { kind: "ask-release", nodeId: n2, bootId: id });
+    return world.take();
+  };
+  expect(ask(a)).toEqual(["d: released"]);
+  for (let round = 0; round < 5; round++) {
+    expect(ask(b)).toEqual(["a: holds -?", "d: held"]);
+    world.answerFolder(n2, a, undefined);
+    world.pass(silenceMs);
+  }
+  ask(b);
+  world.meet(n2, startOf(b, 5, 0));
+  world.known.set(n2, { boot: a, term: 0, index: 10 });
+  world.clock.run(silenceMs);
+  expect(ask(b)).toEqual(["ended 2", "d: released"]);
+  // The new process is refused here, but node 3 may have admitted it.
+  world.pass(50);
+  expect([world.take(), world.admission.admittedBoot(n2)]).toEqual([["refused 2 b"], undefined]);
+});
+
+test("a member that has answered is asked again when it checks another process of the same node", () => {
+  const world = new World();
+  const e = boot(1, "e");
+  world.admit(n3, startOf(third));
+  world.meet(n1, startOf(e));
+  world.sync();
+  world.answerMember(n3, third, n1, {});
+  world.meet(n2, startOf(a));
+  world.sync();
+  world.answerMember(n3, third, n2, {});
+  world.hear(n3, third, { kind: "ask-release", nodeId: n2, bootId: b.id });
+  world.answerMember(n1, e, n2, {});
+  world.answerMember(n3, third, n2, { admitted: b });
+  expect(world.events).toEqual(["admitted 1 e", "refused 2 a"]);
+});
+
+test("members of an older level are asked with the older question", () => {
+  const world = new World();
+  world.mayAskRelease = false;
+  world.admit(n3, startOf(third));
+  world.meet(n2, startOf(b));
+  world.sync();
+  world.hear(n3, third, { kind: "member-answer", nodeId: n2, remembered: nothing });
+  expect(world.events).toEqual(["admitted 2 b"]);
+});
+
+test.each([false, true])(
+  "a late refusal takes the boot back only if no message has counted: %p",
+  (hasCounted) => {
+    const world = new World();
+    world.known.set(n2, { boot: a, term: 0, index: 0 });
+    world.meet(n2, startOf(b));
+    world.answerFolder(n2, b, a);
+    world.sync();
+    world.meet(n3, startOf(third));
+    world.sync();
+    world.answerMember(n2, b, n3, {});
+    if (hasCounted) world.admission.counts(n2, b.id);
+    world.answerMember(n3, third, n2, { index: 60 });
+    world.sync();
+    expect([world.events.at(-1), world.known.get(n2)!.boot]).toEqual(["refused 2 b", hasCounted ? b : a]);
+  },
+);
 
 test("a member answers questions about its own list and its memory", () => {
   const world = new World();

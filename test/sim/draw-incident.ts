@@ -100,7 +100,12 @@ export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clie
     case "set-back":
       return { kind, target, forMs: prng.int(100, 4000), downMs: prng.int(10, 1000) };
     case "copy-beside":
-      return { kind, target, forMs: prng.int(0, 4000) };
+      return {
+        kind,
+        target,
+        forMs: prng.pick([0, prng.int(0, 4000)]),
+        cutMs: prng.pick([0, prng.int(500, 5000)]),
+      };
     case "foreign":
       return { kind, target: prng.int(0, nodes - 1), forMs: prng.int(500, 4000) };
     case "bit-rot":

@@ -75,6 +75,7 @@ export class Incidents {
   readonly #world: IncidentWorld;
   readonly #effects: IncidentEffects;
   /** The hosts at which other clusters listen. */
+  #hasCutOneLink = false;
   readonly #foreignHosts = new Set<string>();
   #isOver = false;
 
@@ -176,7 +177,7 @@ export class Incidents {
       case "foreign":
         return this.#foreign(machines[incident.target]!, incident.forMs);
       case "copy-beside":
-        return this.#copy(this.#machine(incident.target), incident.forMs);
+        return this.#copy(this.#machine(incident.target), incident.forMs, incident.cutMs ?? 0);
       case "transfer":
         return operator.transfer(incident.to === "any" ? undefined : machines[incident.to]!);
       case "silence":
@@ -512,13 +513,33 @@ export class Incidents {
   }
 
   /** Starts a copy of the machine's folder on another machine. */
-  #copy(machine: SimMachine, forMs: number): void {
+  #copy(machine: SimMachine, forMs: number, cutMs: number): void {
     const { idOf, mayCopy, startCopy } = this.#world;
     const id = idOf(machine);
     const files = filesOf(machine);
     this.#later(forMs, () => {
       if (id === undefined || !machine.isUp || idOf(machine) !== id || !mayCopy(machine)) return;
       startCopy(machine, files);
+      if (cutMs > 0) this.#cutOneLink(machine, cutMs);
+    });
+  }
+
+  /**
+   * Cuts the link between `machine` and one other member, if a third member reaches both. It cuts only one link in a world,
+   * because two cuts could make a partition.
+   */
+  #cutOneLink(machine: SimMachine, forMs: number): void {
+    const { net, machines, idOf } = this.#world;
+    const [other, third] = machines.filter(
+      (each) => each !== machine && each.isUp && idOf(each) !== undefined,
+    );
+    if (other === undefined || third === undefined || this.#hasCutOneLink) return;
+    this.#hasCutOneLink = true;
+    net.cut(machine.name, other.name, "hold");
+    net.cut(other.name, machine.name, "hold");
+    this.#later(forMs, () => {
+      net.heal(machine.name, other.name);
+      net.heal(other.name, machine.name);
     });
   }
 

@@ -140,9 +140,9 @@ export type Happening =
   | { readonly kind: "set-back"; readonly target: Target; readonly forMs: number; readonly downMs: number }
   /**
    * The folder of the machine is copied. `forMs` later, a server starts on the copy at another address, beside the
-   * original.
+   * original. For `cutMs`, one other member then has no link to the original, while the rest reach both.
    */
-  | { readonly kind: "copy-beside"; readonly target: Target; readonly forMs: number }
+  | { readonly kind: "copy-beside"; readonly target: Target; readonly forMs: number; readonly cutMs?: number }
   /** For some time, another cluster listens at an address at which clients look for a machine and no machine is. */
   | { readonly kind: "foreign"; readonly target: number; readonly forMs: number }
   | { readonly kind: "bit-rot"; readonly target: Target; readonly chance: number; readonly forMs: number }

@@ -1,23 +1,22 @@
-import type { Clock } from "../../env/clock.ts";
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import type { BootList } from "./boot-list.ts";
 import type { BootMemory } from "./boot-memory.ts";
-import type { BootMessage } from "./boot-messages.ts";
+import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
+import { askEveryMs, LifeCheck, type LifeCheckOptions } from "./life-check.ts";
+import type { Applicant, NodeProcesses } from "./node-processes.ts";
 
-export interface AdmissionOptions {
-  readonly clock: Clock;
+export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;
-  /** How long this node waits for a peer's reply, in ms, before it retries or continues without the reply. */
-  readonly silenceMs: number;
+  /** Whether all members understand the message `ask-release`. */
+  readonly mayAskRelease: () => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */
   readonly replicated: (nodeId: NodeId) => Boot | undefined;
   readonly isMember: (nodeId: NodeId) => boolean;
-  /** Sends a message to the process of `nodeId` that `bootId` identifies. Returns false if that process is not connected. */
-  readonly send: (nodeId: NodeId, bootId: string, message: BootMessage) => boolean;
-  readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
+  /** Closes the connections with a process. If the process still runs, it connects again, and gets a new check. */
+  readonly hangUp: (nodeId: NodeId, bootId: string) => void;
   /**
    * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has
    * probably exited. Raft must forget that peer's replication progress.
@@ -36,66 +35,8 @@ export interface AdmissionOptions {
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }
 
-/** Before this node accepts a peer's new process, the old one must be gone. It pings the old one at this interval, in ms. */
-const askEarlierEveryMs = 250;
 /** Limits the memory for records of peers. Above this many records, those of disconnected non-members are deleted. */
 const nodesMax = 256;
-
-/**
- * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases,
- * in this order:
- *
- * - `earlier`: this node waits until the peer's previous process has ended.
- * - `folder`: the peer proves that its data folder lists each of its boots (starts) that this node remembers.
- * - `sync`: this node saves the peer's new boot to disk.
- * - `members`: the other members say which boots, term and log index they remember of the peer.
- */
-interface Applicant {
-  readonly start: ProcessStart;
-  /**
-   * The peer's old process, from which this node accepted Raft messages when the check began. Undefined if there was none.
-   * If the new process fails the check, this node accepts the old one again.
-   */
-  earlier: ProcessStart | undefined;
-  phase: "earlier" | "folder" | "sync" | "members";
-  /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for timeouts and retries. */
-  askedAtMs: number;
-  /**
-   * A data folder records each boot (process start) of its server. This map holds, by id, the boots that members remember
-   * and the peer has yet to find in its folder. If the peer cannot find one, its folder is a copy or was rolled back.
-   */
-  readonly toProve: Map<string, Boot>;
-  /** The check waits for the answers of these members, each until its own deadline (monotonic clock, in ms). */
-  readonly awaited: Map<NodeId, number>;
-  /** Nodes that are not known members share this deadline. Otherwise a series of them could delay the check for ever. */
-  strangersDueMs: number;
-  /** The boot of the peer that this node had saved when the check began. */
-  readonly savedBefore: Boot | undefined;
-  /**
-   * This node pings the peer's old process to see if it still runs. True means that the last ping was answered, so the
-   * next one may be sent. Also true before the first ping, and after a reconnect.
-   */
-  hasEarlierAnswered: boolean;
-  isToldToWait: boolean;
-}
-
-interface NodeProcesses {
-  /** Several processes may claim the peer's node id. This node accepts Raft messages only from this one. */
-  admitted: ProcessStart | undefined;
-  applicant: Applicant | undefined;
-  /** The peer's newest process that still waits for its check. This node checks only one process per peer at a time. */
-  next: ProcessStart | undefined;
-  refused: { readonly bootId: string; readonly text: string } | undefined;
-  /**
-   * A data folder lists all boots (process starts) of its node. If a boot is missing, the folder was rolled back.
-   * This node keeps checking that after it has accepted the peer. The peer must still confirm the boots in this map.
-   */
-  readonly lateProofs: Map<string, Boot>;
-  /** When this node asks the peer about `lateProofs` again, because a request may be lost (monotonic clock, in ms). */
-  lateProofsDueMs: number;
-  /** The members that have not said what they remember of the peer, and when to ask each again (monotonic clock, in ms). */
-  readonly unanswered: Map<NodeId, number>;
-}
 
 /**
  * Checks each new process of a peer before it is admitted, that is, before this node accepts its Raft messages.
@@ -115,6 +56,14 @@ export class Admission {
 
   isAdmitted(nodeId: NodeId, bootId: string): boolean {
     return this.#nodes.get(nodeId)?.admitted?.boot.id === bootId;
+  }
+
+  /** Like `isAdmitted`, for a Raft message that will count. A later refusal cannot take this admission back completely. */
+  counts(nodeId: NodeId, bootId: string): boolean {
+    if (!this.isAdmitted(nodeId, bootId)) return false;
+    const node = this.#nodes.get(nodeId);
+    if (node !== undefined) node.undo = undefined;
+    return true;
   }
 
   admittedBoot(nodeId: NodeId): Boot | undefined {
@@ -141,14 +90,11 @@ export class Admission {
     const { id } = start.boot;
     if (node.refused?.bootId === id) return;
     const { applicant } = node;
-    const isAsked =
-      applicant?.phase === "earlier" ? node.admitted?.boot.id === id : applicant?.start.boot.id === id;
     // If this node waits for an answer from this process, the question may have been lost with the old connection. So ask
     // again at once.
-    if (applicant !== undefined && isAsked) {
-      applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-      applicant.hasEarlierAnswered = true;
-    } else if (node.admitted?.boot.id !== id && applicant?.start.boot.id !== id) node.next = start;
+    if (node.life?.bootId === id) node.life.reconnected();
+    if (applicant?.start.boot.id === id) applicant.askedAtMs = Number.NEGATIVE_INFINITY;
+    else if (node.admitted?.boot.id !== id) node.next = start;
     this.#schedule();
   }
 
@@ -177,12 +123,31 @@ export class Admission {
         send(from, bootId, { kind: "member-answer", nodeId: message.nodeId, remembered });
         return;
       }
+      case "ask-release": {
+        const isReleased = this.#release(message.nodeId, message.bootId);
+        send(from, bootId, {
+          ...message,
+          kind: "release-answer",
+          isReleased,
+          remembered: this.remembered(message.nodeId),
+        });
+        this.#askRivalAgain(from, message.nodeId, message.bootId);
+        return;
+      }
+      case "release-answer":
+        this.#releaseAnswered(from, bootId, message);
+        break;
       case "folder-answer":
         for (const { boot, isHeld } of message.answers) this.#provedBoot(from, bootId, boot, isHeld);
         if (message.answers.length === 0) this.#earlierAnswered(from, bootId);
         break;
       case "member-answer":
-        this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
+        // An answer to `ask-member` does not end the wait for an answer to `ask-release`.
+        if (
+          this.#nodes.get(message.nodeId)?.applicant?.asksRelease !== true ||
+          this.admittedBoot(message.nodeId)
+        )
+          this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
       case "waiting":
         waits(from);
@@ -221,6 +186,8 @@ export class Admission {
     if (found !== undefined) return found;
     const node = {
       admitted: undefined,
+      life: undefined,
+      undo: undefined,
       applicant: undefined,
       next: undefined,
       refused: undefined,
@@ -233,12 +200,18 @@ export class Admission {
   }
 
   #advance(nodeId: NodeId, node: NodeProcesses): void {
-    const { isConnected } = this.#options;
+    const { clock, isConnected, silenceMs } = this.#options;
     this.#askForLateProofs(nodeId, node);
     this.#askMembersAgain(nodeId, node);
     if (node.next !== undefined) {
-      const isOpen = node.applicant !== undefined && isConnected(nodeId, node.applicant.start.boot.id);
-      if (!isOpen) this.#startAdmission(nodeId, node, node.next);
+      const open =
+        node.applicant && isConnected(nodeId, node.applicant.start.boot.id) ? node.applicant : undefined;
+      // The next process may be the very one that the other member counts. So a process that is held lets it go first.
+      const isHeld = open?.heldBy !== undefined && clock.monotonicMs() - open.heldBy.sinceMs >= silenceMs;
+      if (open === undefined || isHeld) {
+        this.#startAdmission(nodeId, node, node.next);
+        node.next = open?.start;
+      }
     }
     const { applicant } = node;
     if (applicant === undefined) return;
@@ -248,7 +221,6 @@ export class Admission {
   }
 
   #startAdmission(nodeId: NodeId, node: NodeProcesses, start: ProcessStart): void {
-    node.next = undefined;
     node.applicant = {
       start,
       earlier: node.admitted,
@@ -258,7 +230,8 @@ export class Admission {
       awaited: new Map(),
       strangersDueMs: 0,
       savedBefore: this.#options.memory.of(nodeId)?.boot,
-      hasEarlierAnswered: true,
+      asksRelease: this.#options.mayAskRelease(),
+      heldBy: undefined,
       isToldToWait: false,
     };
     if (node.admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
@@ -269,47 +242,121 @@ export class Admission {
    * disconnects or stops answering. If both keep running, one uses a copied data folder, and the operator must stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    const { clock, send, isConnected, silenceMs } = this.#options;
     // The new process may have been stopped. It must not displace the old process while it is away.
-    if (!isConnected(nodeId, applicant.start.boot.id)) {
-      applicant.hasEarlierAnswered = true;
-      return;
-    }
-    if (applicant.earlier === undefined) return this.#askFolder(nodeId, node, applicant);
-    const earlier = applicant.earlier.boot.id;
-    const waitedMs = clock.monotonicMs() - applicant.askedAtMs;
-    const isSilent = !applicant.hasEarlierAnswered && waitedMs >= silenceMs;
-    if (!isConnected(nodeId, earlier) || isSilent) return this.#askFolder(nodeId, node, applicant);
-    if (!applicant.hasEarlierAnswered || waitedMs < askEarlierEveryMs) return;
-    if (!send(nodeId, earlier, { kind: "ask-folder", boots: [] })) return;
-    applicant.hasEarlierAnswered = false;
-    applicant.askedAtMs = clock.monotonicMs();
+    if (!this.#options.isConnected(nodeId, applicant.start.boot.id)) return;
+    if (node.admitted !== undefined && node.life?.isGone() === false) return;
+    if (!this.#isHeld(nodeId, applicant)) this.#askFolder(nodeId, node, applicant);
+  }
+
+  /** Whether a member still counts another process of the peer. Asks that member again when it is time. */
+  #isHeld(nodeId: NodeId, applicant: Applicant): boolean {
+    const { clock, send, silenceMs } = this.#options;
+    const { heldBy, start } = applicant;
+    if (heldBy === undefined) return false;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - applicant.askedAtMs < askEveryMs) return true;
+    // Count only the time since the last question: this node asks nothing while the old process answers it.
+    if (nowMs - applicant.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
+    applicant.askedAtMs = nowMs;
+    const question = { kind: "ask-release", nodeId, bootId: start.boot.id } as const;
+    return (
+      send(heldBy.member, this.admittedBoot(heldBy.member)?.id ?? "", question) &&
+      nowMs - heldBy.heardAtMs < silenceMs
+    );
   }
 
   #earlierAnswered(from: NodeId, bootId: string): void {
     const node = this.#nodes.get(from);
-    const applicant = node?.applicant;
-    if (applicant?.phase !== "earlier" || node?.admitted?.boot.id !== bootId) return;
-    applicant.hasEarlierAnswered = true;
-    this.#options.send(from, applicant.start.boot.id, { kind: "waiting" });
+    if (node?.life?.bootId === bootId) node.life.answered();
+    if (node?.applicant?.phase !== "earlier" || node.admitted?.boot.id !== bootId) return;
+    this.#tellToWait(from, node.applicant, `This member has admitted ${nameOf(node.admitted.boot)}`);
+  }
+
+  #tellToWait(nodeId: NodeId, applicant: Applicant, reason: string): void {
+    this.#options.send(nodeId, applicant.start.boot.id, { kind: "waiting" });
     if (applicant.isToldToWait) return;
     applicant.isToldToWait = true;
     this.#options.isDuplicate(
-      from,
-      `Two processes say that they are node ${from}, and both answer. This member has admitted ` +
-        `${nameOf(node.admitted.boot)}, and ${nameOf(applicant.start.boot)} waits until that one has ended. If neither ` +
-        "ends by itself, one of their data folders is a copy of the other: stop the server that you do not want, and " +
-        "never start it again",
+      nodeId,
+      `Two processes say that they are node ${nodeId}, and both answer. ${reason}, and ` +
+        `${nameOf(applicant.start.boot)} waits until that one has ended. If neither ends by itself, one of their data ` +
+        "folders is a copy of the other: stop the server that you do not want, and never start it again",
     );
+  }
+
+  /**
+   * Another member wants to admit the process `bootId` of a peer. Stops counting each other process of that peer, and
+   * returns true. Returns false, and changes nothing, while such a process may still run.
+   */
+  #release(nodeId: NodeId, bootId: string): boolean {
+    const node = this.#nodes.get(nodeId);
+    const other = node?.admitted ?? node?.applicant?.earlier;
+    if (node === undefined || other === undefined || other.boot.id === bootId) return true;
+    if (node.admitted !== undefined && node.life?.isGone() === false) return false;
+    this.#stopCounting(nodeId, node);
+    // The other member relies on this answer. So the old process must pass a new check, even if the new one is refused here.
+    if (node.applicant !== undefined) node.applicant.earlier = undefined;
+    this.#options.hangUp(nodeId, other.boot.id);
+    return true;
+  }
+
+  /**
+   * The member `from` checks the process `bootId` of a peer. If this node checks another process of that peer, an earlier
+   * answer of that member is out of date. So this node asks again.
+   */
+  #askRivalAgain(from: NodeId, nodeId: NodeId, bootId: string): void {
+    const applicant = this.#nodes.get(nodeId)?.applicant;
+    if (applicant?.phase !== "members" || applicant.start.boot.id === bootId || applicant.awaited.has(from))
+      return;
+    if (this.#ask(from, nodeId)) applicant.awaited.set(from, this.#answerDueMs);
+  }
+
+  #releaseAnswered(from: NodeId, bootId: string, answer: ReleaseAnswer): void {
+    const { nodeId, isReleased, remembered } = answer;
+    const node = this.#nodes.get(nodeId);
+    const applicant = node?.applicant?.start.boot.id === answer.bootId ? node.applicant : undefined;
+    if (node === undefined || !this.isAdmitted(from, bootId)) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    if (applicant?.heldBy?.member === from) {
+      applicant.heldBy.heardAtMs = nowMs;
+      if (isReleased) applicant.heldBy = undefined;
+      // The member gives up a silent process after `silenceMs`. So a process that it holds for longer does answer.
+      else if (nowMs - applicant.heldBy.sinceMs > 2 * this.#options.silenceMs)
+        this.#tellToWait(nodeId, applicant, `Node ${from} has admitted the other one`);
+    } else if (applicant?.phase === "members" && !isReleased) {
+      this.#takeBack(nodeId, node, applicant);
+      applicant.phase = "earlier";
+      applicant.askedAtMs = nowMs;
+      applicant.heldBy = { member: from, sinceMs: nowMs, heardAtMs: nowMs };
+    } else if (applicant?.phase === "members" || this.isAdmitted(nodeId, answer.bootId))
+      this.#memberAnswered(from, bootId, nodeId, remembered);
+  }
+
+  /**
+   * Undoes the phases `folder` and `sync`. The true folder lacks the boot of a copy. If this node kept that boot, it would
+   * refuse the true folder.
+   */
+  #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
+    const { memory, isMember } = this.#options;
+    if (memory.of(nodeId)?.boot?.id === applicant.start.boot.id)
+      memory.admit(nodeId, applicant.savedBefore, isMember, () => {});
+    node.admitted ??= applicant.earlier;
+    applicant.toProve.clear();
+    applicant.awaited.clear();
+  }
+
+  #stopCounting(nodeId: NodeId, node: NodeProcesses): void {
+    if (node.admitted !== undefined) this.#options.ended(nodeId);
+    node.admitted = undefined;
   }
 
   #askFolder(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     applicant.phase = "folder";
+    applicant.heldBy = undefined;
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
     // `#passes` checks that the peer's new process has the data that its old process acknowledged. Stop listening to the old
     // process first. Otherwise it could acknowledge one more entry after the check, and the new one might lack that entry.
-    if (node.admitted !== undefined) this.#options.ended(nodeId);
-    node.admitted = undefined;
+    this.#stopCounting(nodeId, node);
     if (this.#passes(nodeId, node, applicant.start, this.remembered(nodeId), applicant.toProve))
       this.#awaitFolder(nodeId, applicant);
   }
@@ -365,10 +412,14 @@ export class Admission {
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const boot = this.admittedBoot(member);
-    const { unanswered } = this.#processesOf(about);
+    const { unanswered, applicant } = this.#processesOf(about);
     if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
     else unanswered.delete(member);
-    return boot !== undefined && this.#options.send(member, boot.id, { kind: "ask-member", nodeId: about });
+    const question: BootMessage =
+      applicant?.phase === "members" && applicant.asksRelease
+        ? { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id }
+        : { kind: "ask-member", nodeId: about };
+    return boot !== undefined && this.#options.send(member, boot.id, question);
   }
 
   #awaitMembers(nodeId: NodeId, applicant: Applicant): void {
@@ -420,9 +471,11 @@ export class Admission {
       node.lateProofsDueMs = this.#answerDueMs;
   }
 
-  #admit(nodeId: NodeId, { start }: Applicant): void {
+  #admit(nodeId: NodeId, { start, savedBefore }: Applicant): void {
     const node = this.#processesOf(nodeId);
     node.admitted = start;
+    node.life = new LifeCheck(this.#options, nodeId, start.boot.id);
+    node.undo = { savedBefore };
     node.applicant = undefined;
     node.refused = undefined;
     node.lateProofs.clear();
@@ -491,17 +544,15 @@ export class Admission {
   #refuse(nodeId: NodeId, node: NodeProcesses, { boot }: ProcessStart, problem: BootProblem): void {
     const text = textOf(nodeId, boot, problem);
     if (node.admitted?.boot.id === boot.id) {
-      this.#options.ended(nodeId);
-      node.admitted = undefined;
+      const { memory, isMember } = this.#options;
+      this.#stopCounting(nodeId, node);
+      // Nothing is built on a process whose messages never counted. So the true folder need not know its boot.
+      if (node.undo !== undefined) memory.admit(nodeId, node.undo.savedBefore, isMember, () => {});
       // A process that waits must not fall back to the refused one.
       if (node.applicant !== undefined) node.applicant.earlier = undefined;
     }
     if (node.applicant?.start.boot.id === boot.id) {
-      const { memory, isMember } = this.#options;
-      // The true folder lacks the boot of the refused copy. If this node kept that boot, it would refuse the true folder.
-      if (memory.of(nodeId)?.boot?.id === boot.id)
-        memory.admit(nodeId, node.applicant.savedBefore, isMember, () => {});
-      node.admitted ??= node.applicant.earlier;
+      this.#takeBack(nodeId, node, node.applicant);
       node.applicant = undefined;
     }
     node.refused = { bootId: boot.id, text };

@@ -3,15 +3,20 @@
  * starts of the node's process, each with a number and a random id. A message is a frame with `method.boots` and this
  * body:
  *
- *     message      = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused
- *     askFolder    = kind u8 (1), count u8, boot*             does your list hold these boots? Without boots: are you alive?
- *     folderAnswer = kind u8 (2), count u8, (boot, held u8)*
- *     askMember    = kind u8 (3), node id                     what do you remember of this node?
- *     memberAnswer = kind u8 (4), node id, admitted, replicated, term varint, index varint
- *     waiting      = kind u8 (5)                              an earlier process of your node still answers
- *     refused      = kind u8 (6), text                        this member does not admit you; the text says why, for people
- *     boot         = number varint, boot id
+ *     message       = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused | askRelease | releaseAnswer
+ *     askFolder     = kind u8 (1), count u8, boot*            does your list hold these boots? Without boots: are you alive?
+ *     folderAnswer  = kind u8 (2), count u8, (boot, held u8)*
+ *     askMember     = kind u8 (3), node id                    what do you remember of this node?
+ *     memberAnswer  = kind u8 (4), node id, remembered
+ *     waiting       = kind u8 (5)                             an earlier process of your node still answers
+ *     refused       = kind u8 (6), text                       this member does not admit you; the text says why, for people
+ *     askRelease    = kind u8 (7), node id, boot id           askMember, and: give up each other process of this node
+ *     releaseAnswer = kind u8 (8), node id, boot id, released u8, remembered
+ *     remembered    = admitted, replicated, term varint, index varint
+ *     boot          = number varint, boot id
  *     admitted, replicated = boot                             see `Remembered` in boot-rules.ts; all zeros if unknown
+ *
+ * `released` is 0 while another process of the node may still run. The kinds 7 and 8 belong to level 4.
  *
  * Example, a question about boot 3: 01 01 03 0123456789ABCDEF.
  */
@@ -29,14 +34,35 @@ export type BootMessage =
   | { readonly kind: "ask-member"; readonly nodeId: NodeId }
   | { readonly kind: "member-answer"; readonly nodeId: NodeId; readonly remembered: Remembered }
   | { readonly kind: "waiting" }
-  | { readonly kind: "refused"; readonly text: string };
+  | { readonly kind: "refused"; readonly text: string }
+  | { readonly kind: "ask-release"; readonly nodeId: NodeId; readonly bootId: string }
+  | ReleaseAnswer;
+
+export interface ReleaseAnswer {
+  readonly kind: "release-answer";
+  /** The node and the boot from the question. */
+  readonly nodeId: NodeId;
+  readonly bootId: string;
+  /** Whether the member counts no other process of the node any more. */
+  readonly isReleased: boolean;
+  readonly remembered: Remembered;
+}
 
 export interface FolderAnswer {
   readonly boot: Boot;
   readonly isHeld: boolean;
 }
 
-const kinds = ["ask-folder", "folder-answer", "ask-member", "member-answer", "waiting", "refused"] as const;
+const kinds = [
+  "ask-folder",
+  "folder-answer",
+  "ask-member",
+  "member-answer",
+  "waiting",
+  "refused",
+  "ask-release",
+  "release-answer",
+] as const;
 
 export function encodeBootMessage(body: ByteWriter, message: BootMessage): void {
   body.u8(kinds.indexOf(message.kind) + 1);
@@ -57,10 +83,17 @@ export function encodeBootMessage(body: ByteWriter, message: BootMessage): void 
       return;
     case "member-answer":
       body.id(message.nodeId);
-      writeBoot(body, message.remembered.admitted ?? noBoot);
-      writeBoot(body, message.remembered.replicated ?? noBoot);
-      body.varint(message.remembered.term);
-      body.varint(message.remembered.index);
+      writeRemembered(body, message.remembered);
+      return;
+    case "ask-release":
+      body.id(message.nodeId);
+      body.id(message.bootId);
+      return;
+    case "release-answer":
+      body.id(message.nodeId);
+      body.id(message.bootId);
+      body.u8(Number(message.isReleased));
+      writeRemembered(body, message.remembered);
       return;
     case "waiting":
       return;
@@ -93,6 +126,12 @@ function decodeBody(reader: ByteReader): BootMessage {
       return { kind, nodeId: reader.id() as NodeId };
     case "member-answer":
       return { kind, nodeId: reader.id() as NodeId, remembered: readRemembered(reader) };
+    case "ask-release":
+      return { kind, nodeId: reader.id() as NodeId, bootId: reader.id() };
+    case "release-answer": {
+      const question = { nodeId: reader.id() as NodeId, bootId: reader.id() };
+      return { kind, ...question, isReleased: reader.u8() === 1, remembered: readRemembered(reader) };
+    }
     case "waiting":
       return { kind };
     case "refused":
@@ -109,6 +148,13 @@ export function writeBoot(body: ByteWriter, { number, id }: Boot): void {
 
 export function readBoot(reader: ByteReader): Boot {
   return { number: reader.varint(), id: reader.id() };
+}
+
+function writeRemembered(body: ByteWriter, { admitted, replicated, term, index }: Remembered): void {
+  writeBoot(body, admitted ?? noBoot);
+  writeBoot(body, replicated ?? noBoot);
+  body.varint(term);
+  body.varint(index);
 }
 
 function readRemembered(reader: ByteReader): Remembered {

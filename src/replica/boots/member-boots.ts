@@ -49,6 +49,8 @@ const hangUpAfterMs = 100;
  * the number of ticks between two saves of these records. More frequent saves would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
+/** From this feature level on, members understand the message `ask-release`. */
+const releaseLevel = 4;
 
 /**
  * A member that runs on a copy or an older version of its data folder may have forgotten votes or entries. That makes Raft
@@ -94,6 +96,8 @@ export class MemberBoots {
       ...{ clock, boots: folder.boots, memory: folder.memory, silenceMs, isMember },
       send: (nodeId, bootId, message) => links.send(nodeId, bootId, message),
       isConnected: (nodeId, bootId) => links.isConnected(nodeId, bootId),
+      hangUp: (nodeId, bootId) => links.hangUp(nodeId, (id) => id === bootId, "the node has started again"),
+      mayAskRelease: () => options.machine.level >= releaseLevel,
       replicated: (nodeId) => this.#replicated(nodeId),
       ended: (nodeId) => this.#ended(nodeId),
       admitted: (nodeId, boot) => this.#admitted(nodeId, boot),
@@ -184,7 +188,7 @@ export class MemberBoots {
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
-    if (!this.isAdmitted(from, bootId)) return false;
+    if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "heartbeat") {
       memory.noteIndex(from, message.held ?? 0);
       return true;

@@ -112,7 +112,9 @@ export class Joins {
    * take the place of the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
-    const announced = this.#options.announcedAddress(member.nodeId);
+    // The leader has no connection from itself, and a member may be dialling again. Both are then at their listed address.
+    const announced =
+      this.#options.announcedAddress(member.nodeId) ?? (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);
     if (isSameProfile(member, profile) || announced === undefined || announced === address) return undefined;
     const text =

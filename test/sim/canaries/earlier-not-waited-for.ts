@@ -4,9 +4,9 @@ export const canary: Canary = {
   fault: "A copy of a member's folder takes the place of the member, although the member runs and answers.",
   edits: [
     {
-      file: "src/replica/boots/admission.ts",
-      from: "if (!isConnected(nodeId, earlier) || isSilent) return this.#askFolder(nodeId, node, applicant);",
-      to: "return this.#askFolder(nodeId, node, applicant);",
+      file: "src/replica/boots/life-check.ts",
+      from: "if (!isConnected(this.#nodeId, this.bootId)) return true;",
+      to: "if (silenceMs > 0) return true;",
     },
   ],
   kinds: ["copy-beside"],

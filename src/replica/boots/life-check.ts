@@ -1,0 +1,55 @@
+import type { Clock } from "../../env/clock.ts";
+import type { NodeId } from "../../raft/types.ts";
+import type { BootMessage } from "./boot-messages.ts";
+
+export interface LifeCheckOptions {
+  readonly clock: Clock;
+  /** How long this node waits for a peer's reply, in ms, before it retries or continues without the reply. */
+  readonly silenceMs: number;
+  /** Sends a message to the process of `nodeId` that `bootId` identifies. Returns false if that process is not connected. */
+  readonly send: (nodeId: NodeId, bootId: string, message: BootMessage) => boolean;
+  readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
+}
+
+/** While a new process of a peer waits, this node asks at this interval whether the old one still runs, in ms. */
+export const askEveryMs = 250;
+
+/** Finds out whether one process of a peer still runs, by pinging it. */
+export class LifeCheck {
+  readonly bootId: string;
+  readonly #nodeId: NodeId;
+  readonly #options: LifeCheckOptions;
+  #pingedAtMs = Number.NEGATIVE_INFINITY;
+  #isAnswered = true;
+
+  constructor(options: LifeCheckOptions, nodeId: NodeId, bootId: string) {
+    this.#options = options;
+    this.#nodeId = nodeId;
+    this.bootId = bootId;
+  }
+
+  /** Whether the process is disconnected, or has not answered a ping for `silenceMs`. Sends the next ping when it is due. */
+  isGone(): boolean {
+    const { clock, send, isConnected, silenceMs } = this.#options;
+    if (!isConnected(this.#nodeId, this.bootId)) return true;
+    const waitedMs = clock.monotonicMs() - this.#pingedAtMs;
+    if (!this.#isAnswered) return waitedMs >= silenceMs;
+    if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-folder", boots: [] })) {
+      this.#isAnswered = false;
+      this.#pingedAtMs = clock.monotonicMs();
+    }
+    return false;
+  }
+
+  answered(): void {
+    this.#isAnswered = true;
+  }
+
+  /**
+   * Called when the process has a new connection. A ping may have been lost with the old one, so the next is due at once.
+   */
+  reconnected(): void {
+    this.#isAnswered = true;
+    this.#pingedAtMs = Number.NEGATIVE_INFINITY;
+  }
+}
