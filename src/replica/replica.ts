@@ -433,6 +433,7 @@ export class Replica {
       machine: this.machine,
       driver: () => this.driver,
       links: new ProcessLinks(() => this.peers, accepted),
+      levelOf: (nodeId, bootId) => accepted.levelOf(nodeId, bootId),
       silenceMs: 2 * config.timings.electionMaxMs,
       isMember: (nodeId) => this.members.isMember(nodeId),
       nameOf: (nodeId) => this.members.addressOf(nodeId) || `node ${nodeId}`,

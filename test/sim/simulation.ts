@@ -307,7 +307,7 @@ export class Simulation implements Observer {
     const all = { timeline, net, trace, machines, clients, operator };
     const idOf = (machine: SimMachine) => this.#idOf(machine);
     const copying = {
-      mayCopy: (machine: SimMachine) => this.#hasJudge(machine),
+      mayCopy: (machine: SimMachine) => this.#hasJudge(machine) && !this.#wouldCopiesDecide(machine),
       startCopy: (machine: SimMachine, files: ReadonlyMap<string, Bytes>) => this.#startCopy(machine, files),
       copies: () => this.#copies.size,
       startForeign: (host: string) => this.#startForeign(host),
@@ -662,6 +662,14 @@ export class Simulation implements Observer {
   #hasJudge(machine: SimMachine): boolean {
     const { configuration } = this.#cores.get(machine)!;
     return this.plan.founders > 1 && configuration.incoming.length > 1;
+  }
+
+  /**
+   * Whether the copies would be a majority together with a copy of `machine`. They would then form a cluster of their own.
+   */
+  #wouldCopiesDecide(machine: SimMachine): boolean {
+    const originals = new Set([...this.#copies.values(), machine]);
+    return 2 * originals.size > this.#cores.get(machine)!.configuration.incoming.length;
   }
 
   #startCopy(of: SimMachine, files: ReadonlyMap<string, Bytes>): void {

@@ -10,8 +10,8 @@ import type { Applicant, NodeProcesses } from "./node-processes.ts";
 export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;
-  /** Whether all members understand the message `ask-release`. */
-  readonly mayAskRelease: () => boolean;
+  /** Whether a process of a member understands the message `ask-release`. If not, it is asked with `ask-member`. */
+  readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */
   readonly replicated: (nodeId: NodeId) => Boot | undefined;
   readonly isMember: (nodeId: NodeId) => boolean;
@@ -143,10 +143,7 @@ export class Admission {
         break;
       case "member-answer":
         // An answer to `ask-member` does not end the wait for an answer to `ask-release`.
-        if (
-          this.#nodes.get(message.nodeId)?.applicant?.asksRelease !== true ||
-          this.admittedBoot(message.nodeId)
-        )
+        if (!this.#awaitsRelease(message.nodeId, from))
           this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
       case "waiting":
@@ -230,7 +227,7 @@ export class Admission {
       awaited: new Map(),
       strangersDueMs: 0,
       savedBefore: this.#options.memory.of(nodeId)?.boot,
-      asksRelease: this.#options.mayAskRelease(),
+      askedToRelease: new Set(),
       heldBy: undefined,
       isToldToWait: false,
     };
@@ -411,15 +408,21 @@ export class Admission {
    * index that it remembers of that node. Returns false if the request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
+    const { send, mayAskRelease } = this.#options;
     const boot = this.admittedBoot(member);
     const { unanswered, applicant } = this.#processesOf(about);
     if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
     else unanswered.delete(member);
-    const question: BootMessage =
-      applicant?.phase === "members" && applicant.asksRelease
-        ? { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id }
-        : { kind: "ask-member", nodeId: about };
-    return boot !== undefined && this.#options.send(member, boot.id, question);
+    if (boot === undefined) return false;
+    if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-member", nodeId: about });
+    applicant.askedToRelease.add(member);
+    return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id });
+  }
+
+  #awaitsRelease(about: NodeId, member: NodeId): boolean {
+    const applicant = this.#nodes.get(about)?.applicant;
+    return applicant?.phase === "members" && applicant.askedToRelease.has(member);
   }
 
   #awaitMembers(nodeId: NodeId, applicant: Applicant): void {

@@ -28,6 +28,8 @@ export interface MemberBootsOptions {
   readonly isMember: (nodeId: NodeId) => boolean;
   /** Returns a node's name for messages: its `host:port` if it is a member, otherwise its node id. */
   readonly nameOf: (nodeId: NodeId) => string;
+  /** Returns the highest feature level that a process of a peer supports, if it has dialled this node. */
+  readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
   readonly links: ProcessLinks;
   /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
   readonly admitted: (nodeId: NodeId, bootId: string) => void;
@@ -97,7 +99,8 @@ export class MemberBoots {
       send: (nodeId, bootId, message) => links.send(nodeId, bootId, message),
       isConnected: (nodeId, bootId) => links.isConnected(nodeId, bootId),
       hangUp: (nodeId, bootId) => links.hangUp(nodeId, (id) => id === bootId, "the node has started again"),
-      mayAskRelease: () => options.machine.level >= releaseLevel,
+      mayAskRelease: (nodeId, bootId) =>
+        Math.max(options.machine.level, options.levelOf(nodeId, bootId) ?? 0) >= releaseLevel,
       replicated: (nodeId) => this.#replicated(nodeId),
       ended: (nodeId) => this.#ended(nodeId),
       admitted: (nodeId, boot) => this.#admitted(nodeId, boot),

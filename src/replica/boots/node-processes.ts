@@ -32,8 +32,8 @@ export interface Applicant {
   strangersDueMs: number;
   /** The boot of the peer that this node had saved when the check began. */
   readonly savedBefore: Boot | undefined;
-  /** Whether the members are asked with `ask-release`, or with the older `ask-member`. */
-  readonly asksRelease: boolean;
+  /** The members that were asked with `ask-release`, and not with the older `ask-member`. */
+  readonly askedToRelease: Set<NodeId>;
   /** A member that still counts another process of the peer, and when it said so first and last (monotonic clock, in ms). */
   heldBy: { readonly member: NodeId; readonly sinceMs: number; heardAtMs: number } | undefined;
   isToldToWait: boolean;
