@@ -42,6 +42,7 @@ const world =
   /\b(Bun\.|process\.|Date\.now|Math\.random|setTimeout|setInterval|setImmediate)|from "(node|bun):/;
 
 const columnsMax = 125;
+const folderFilesMax = 28;
 const fileLinesMax = 600;
 const functionLinesMax = 80;
 
@@ -151,6 +152,12 @@ test("every file is used", () => {
     "src/raft/describe.ts",
   ];
   expect(files.filter((file) => !used.has(file) && !roots.includes(file))).toEqual([]);
+});
+
+test("no folder has so many files that its list hides the design", () => {
+  const folders = Map.groupBy(files, (file) => dirname(file));
+  const crowded = [...folders].filter(([, inside]) => inside.length > folderFilesMax);
+  expect(crowded.map(([folder, inside]) => `${folder} has ${inside.length} files`)).toEqual([]);
 });
 
 test("no two files have the same name, unless they are named after a command", () => {

@@ -1,4 +1,4 @@
-import { type BackupRow, SqliteBackupReader } from "../env/sqlite-backup.ts";
+import { type BackupRow, SqliteBackupReader } from "../env/tables/sqlite-backup.ts";
 import { type Lifetime, withLifetime } from "../kv/key-record.ts";
 import { commandTimeMsMax } from "../kv/state-limits.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";

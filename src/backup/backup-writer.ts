@@ -1,4 +1,4 @@
-import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/sqlite-backup.ts";
+import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/tables/sqlite-backup.ts";
 import { leasePrefix } from "../kv/keys.ts";
 import { readMeta } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";

@@ -1,4 +1,4 @@
-import type { BackupFields } from "../env/sqlite-backup.ts";
+import type { BackupFields } from "../env/tables/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /**

@@ -12,8 +12,8 @@
  *     01 00 00 00  61  01 00 00 00  62  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00
  */
 
-import { Sha256 } from "../env/sha-256.ts";
-import type { BackupFields, BackupRow } from "../env/sqlite-backup.ts";
+import { Sha256 } from "../env/crypto/sha-256.ts";
+import type { BackupFields, BackupRow } from "../env/tables/sqlite-backup.ts";
 import { type Bytes, emptyBytes, toUtf8 } from "../lib/bytes.ts";
 import type { SavedRow } from "./state-row.ts";
 

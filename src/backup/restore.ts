@@ -7,9 +7,9 @@
  * `prepared` afterwards.
  */
 import type { ServerConfig } from "../config/config.ts";
-import type { DiskLock } from "../env/disk.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
+import { namesIn } from "../env/disk/names-in.ts";
 import type { Env } from "../env/env.ts";
-import { namesIn } from "../env/names-in.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { checkLevel, supportedLevel } from "../kv/level.ts";
 import { LevelDB } from "../leveldb/level-db.ts";

@@ -1,4 +1,4 @@
-import type { BackupRow, OtherRow } from "../env/sqlite-backup.ts";
+import type { BackupRow, OtherRow } from "../env/tables/sqlite-backup.ts";
 import {
   attachedPrefix,
   bootsKey,

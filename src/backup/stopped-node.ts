@@ -2,9 +2,9 @@
  * Reads the state of a stopped node: its store, plus the log entries not yet applied to the store. Both are opened as at
  * a normal startup, except that all writes stay in memory, so the data folder does not change.
  */
-import type { Disk, DiskLock } from "../env/disk.ts";
+import type { Disk, DiskLock } from "../env/disk/disk.ts";
+import { OverlayDisk } from "../env/disk/overlay-disk.ts";
 import type { Env } from "../env/env.ts";
-import { OverlayDisk } from "../env/overlay-disk.ts";
 import { stateRetention } from "../kv/history/state-retention.ts";
 import { StateMachine } from "../kv/state-machine.ts";
 import { LevelDB } from "../leveldb/level-db.ts";

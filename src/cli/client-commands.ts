@@ -1,6 +1,5 @@
 import { authCommands } from "./auth/auth-commands.ts";
 import type { Command } from "./context.ts";
-import { healthCommand } from "./health.ts";
 import { casCommand } from "./kv/cas.ts";
 import { compactCommand } from "./kv/compact.ts";
 import { deleteCommand } from "./kv/delete.ts";
@@ -25,7 +24,8 @@ import { memberPromoteCommand } from "./member/promote.ts";
 import { memberRemoveCommand } from "./member/remove.ts";
 import { memberReplaceCommand } from "./member/replace.ts";
 import { roleCommands } from "./role/role-commands.ts";
-import { statusCommand } from "./status.ts";
+import { healthCommand } from "./status/health.ts";
+import { statusCommand } from "./status/status.ts";
 import { txnCommand } from "./transaction/txn.ts";
 import { userCommands } from "./user/user-commands.ts";
 import { watchCommand } from "./watch/watch.ts";

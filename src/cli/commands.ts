@@ -19,7 +19,7 @@ import { electCommand } from "./lock/elect.ts";
 import { lockCommand } from "./lock/lock.ts";
 import { completionCommand } from "./manual/completion.ts";
 import { manCommand } from "./manual/man.ts";
-import { stderrFor, tellError, tellProblem } from "./messages.ts";
+import { stderrFor, tellError, tellProblem } from "./output/messages.ts";
 import { replCommand } from "./prompt/repl.ts";
 import { serverCommand } from "./server/server.ts";
 import { snapshotInspectCommand } from "./snapshot/inspect.ts";

@@ -3,8 +3,8 @@ import type { FolderIdentity } from "../replica/folder/identity.ts";
 import type { Diagnosed, Diagnosis, DoctorProgress } from "../server/folder-examination.ts";
 import type { Command, Output } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output.ts";
-import { ProgressLine, percentOf, runInTurns } from "./progress-line.ts";
+import { jsonLine } from "./output/output.ts";
+import { ProgressLine, percentOf, runInTurns } from "./output/progress-line.ts";
 
 export const doctorCommand: Command = {
   name: "doctor",
@@ -42,8 +42,8 @@ function folderOf(argument: string): string {
 
 /** Checks a data folder for damage. Shows a progress line if stderr is a terminal. */
 async function examine(folder: string, stderr: Output): Promise<Diagnosis> {
-  const { BunDisk } = await import("../env/bun-disk.ts");
-  const { SqliteTables } = await import("../env/sqlite-tables.ts");
+  const { BunDisk } = await import("../env/disk/bun-disk.ts");
+  const { SqliteTables } = await import("../env/tables/sqlite-tables.ts");
   const { examineDataFolder } = await import("../server/folder-examination.ts");
   const steps = examineDataFolder({ disk: new BunDisk(), tables: new SqliteTables() }, folder);
   const line = new ProgressLine(stderr);

@@ -1,8 +1,8 @@
 import { findTopic, globalFlags, isGroup, usageOf } from "./args.ts";
-import { helpList } from "./columns.ts";
 import type { Command, CommandGroup, Flag, Settings } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output.ts";
+import { helpList } from "./output/columns.ts";
+import { jsonLine } from "./output/output.ts";
 
 export const helpCommand: Command = {
   name: "help",

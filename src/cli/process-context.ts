@@ -1,7 +1,7 @@
 import { fstatSync } from "node:fs";
 import { homedir } from "node:os";
 import { createInterface } from "node:readline";
-import { givenFileChunks, openGivenFile, readGivenFile } from "../env/read-given-file.ts";
+import { givenFileChunks, openGivenFile, readGivenFile } from "../env/disk/read-given-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { askSecret } from "./auth/ask-secret.ts";
 import type { Context, Input, Output } from "./context.ts";

@@ -1,7 +1,7 @@
 import packageJson from "../../package.json" with { type: "json" };
 import type { Command, Context } from "./context.ts";
 import { exitStatus } from "./exit-status.ts";
-import { jsonLine } from "./output.ts";
+import { jsonLine } from "./output/output.ts";
 
 /** The build defines these constants. They do not exist when kvraft runs from source. */
 declare const KVRAFT_VERSION: string;

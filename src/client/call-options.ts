@@ -1,6 +1,6 @@
-import type { GivenBytes } from "./given-bytes.ts";
-import type { GivenLifetime } from "./given-lifetime.ts";
-import { checkTimeout } from "./given-options.ts";
+import type { GivenBytes } from "./arguments/given-bytes.ts";
+import type { GivenLifetime } from "./arguments/given-lifetime.ts";
+import { checkTimeout } from "./arguments/given-options.ts";
 import { KVError } from "./kv-error.ts";
 
 /** Options of a single call. */

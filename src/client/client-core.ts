@@ -10,21 +10,21 @@ import { withCredentials } from "../rpc/dial-credentials.ts";
 import { ExpectedCluster } from "../rpc/expected-cluster.ts";
 import { noId } from "../rpc/hello.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
+import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
-import type { Change, SendChange } from "./change.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
 import { attemptTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
-import { checkClusterId, checkEnds, checkTimeout } from "./given-options.ts";
 import { KVError } from "./kv-error.ts";
-import { LeaderCalls } from "./leader-calls.ts";
-import { LeaderSearch } from "./leader-search.ts";
+import { LeaderCalls } from "./leader/leader-calls.ts";
+import { LeaderSearch } from "./leader/leader-search.ts";
 import { withLockCondition } from "./lock/while-held.ts";
-import { ReadWindow } from "./read-window.ts";
+import { ReadWindow } from "./reads/read-window.ts";
 import { ConnectionLogin } from "./users/connection-login.ts";
 import { Credentials } from "./users/credentials.ts";
-import { WriteQueue } from "./write-queue.ts";
+import type { Change, SendChange } from "./writes/change.ts";
+import { WriteQueue } from "./writes/write-queue.ts";
 
 export class ClientCore {
   readonly env: ClientEnv;

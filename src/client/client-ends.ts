@@ -1,7 +1,7 @@
 import { parseClientConfig } from "../config/client-config.ts";
 import { configBytesMax } from "../config/config.ts";
 import { realClientEnv } from "../env/client-env.ts";
-import { readConfigFile } from "../env/read-config-file.ts";
+import { readConfigFile } from "../env/disk/read-config-file.ts";
 import { supportedLevel } from "../kv/level.ts";
 import type { Address } from "../lib/address.ts";
 import { ClientEnd, type ClientEndEnv, type ClientEndOptions } from "../rpc/client-end.ts";
@@ -9,10 +9,10 @@ import { withCredentials } from "../rpc/dial-credentials.ts";
 import { makeHello, noId } from "../rpc/hello.ts";
 import { type ConnectResult, tryConnect as dialOnce } from "../rpc/try-connect.ts";
 import { connectTimeoutMs } from "../rpc/wire-limits.ts";
+import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./arguments/given-options.ts";
 import { clientCloseGraceMs } from "./client-limits.ts";
 import type { TlsOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
-import { checkAddress, checkServers, checkTimeout, type GivenServers } from "./given-options.ts";
 
 /** Remembers the `timeout` (ms) of the configuration file from which `getClientEnds` created each connection. */
 const configuredTimeouts = new WeakMap<ClientEnd, number>();

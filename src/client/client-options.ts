@@ -1,5 +1,5 @@
 import type { Clock } from "../env/clock.ts";
-import type { Dialer } from "../env/net.ts";
+import type { Dialer } from "../env/net/net.ts";
 
 /**
  * How a client logs in. These options are harmless while the cluster has authentication disabled, so you can configure all

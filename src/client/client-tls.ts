@@ -1,4 +1,4 @@
-import { TlsFiles } from "../env/tls-files.ts";
+import { TlsFiles } from "../env/crypto/tls-files.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { DialCredentials } from "../rpc/dial-credentials.ts";
 import type { TlsOptions } from "./client-options.ts";

@@ -2,6 +2,10 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import type { AnswerHead } from "../rpc/reply.ts";
 import { withLife } from "../rpc/request.ts";
+import { type GivenBytes, keepBytes } from "./arguments/given-bytes.ts";
+import { givesLifetime } from "./arguments/given-lifetime.ts";
+import { checkRevision } from "./arguments/given-numbers.ts";
+import { type GivenRange, rangeToDelete } from "./arguments/given-range.ts";
 import {
   abortable,
   type CallOptions,
@@ -10,27 +14,23 @@ import {
   type WriteOptions,
 } from "./call-options.ts";
 import type { ClientCore } from "./client-core.ts";
-import { type BatchChange, CompoundWrites, readRevision } from "./compound-writes.ts";
-import { type GivenBytes, keepBytes } from "./given-bytes.ts";
-import { givesLifetime } from "./given-lifetime.ts";
-import { checkRevision } from "./given-numbers.ts";
-import { type GivenRange, rangeToDelete } from "./given-range.ts";
-import { readKept, readRecord, readText } from "./kept-value.ts";
 import { KVError } from "./kv-error.ts";
-import { deleteRange } from "./range-deletion.ts";
 import {
   type RangeOptions,
   RangeReads,
   type ReadOptions,
   type ScanOptions,
   type VersionsOptions,
-} from "./range-reads.ts";
-import { exactText, type NextValue, ReadThenWrite } from "./read-then-write.ts";
+} from "./reads/range-reads.ts";
+import type { Scan } from "./reads/scan.ts";
+import type { KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
+import { readStale, type Stale, type StaleOptions } from "./reads/stale-read.ts";
 import type { KeyRecord } from "./remaining-time.ts";
-import type { Scan } from "./scan.ts";
-import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
-import { readStale, type Stale, type StaleOptions } from "./stale-read.ts";
-import { NewTransaction } from "./transaction-builder.ts";
+import { type BatchChange, CompoundWrites, readRevision } from "./writes/compound-writes.ts";
+import { readKept, readRecord, readText } from "./writes/kept-value.ts";
+import { deleteRange } from "./writes/range-deletion.ts";
+import { exactText, type NextValue, ReadThenWrite } from "./writes/read-then-write.ts";
+import { NewTransaction } from "./writes/transaction-builder.ts";
 
 /** The base class of `KVClient`, with the methods that read and write keys. See `KVClient` for their guarantees. */
 export class KeyClient {

@@ -17,18 +17,19 @@ import { type Address, parseAddress } from "../lib/address.ts";
 import type { ClientEnd } from "../rpc/client-end.ts";
 import { noId } from "../rpc/hello.ts";
 import { method } from "../rpc/method.ts";
+import type { GivenBytes } from "./arguments/given-bytes.ts";
+import type { GivenLease, GivenLifetime } from "./arguments/given-lifetime.ts";
+import { checkAddress } from "./arguments/given-options.ts";
+import type { GivenRange } from "./arguments/given-range.ts";
 import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-options.ts";
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions, LoginOptions, TlsOptions } from "./client-options.ts";
-import { statusOfAll } from "./cluster-status.ts";
-import { type Comparable, type Comparison, compare } from "./comparisons.ts";
-import { type BatchChange, valueBytes } from "./compound-writes.ts";
-import type { GivenBytes } from "./given-bytes.ts";
-import type { GivenLease, GivenLifetime } from "./given-lifetime.ts";
-import { checkAddress } from "./given-options.ts";
-import type { GivenRange } from "./given-range.ts";
+import { statusOfAll } from "./cluster/cluster-status.ts";
+import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
+import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
+import type { NodeStatus } from "./cluster/node-status.ts";
 import { KeyClient } from "./key-client.ts";
 import { KVError } from "./kv-error.ts";
 import type { Lease } from "./lease/lease.ts";
@@ -38,26 +39,12 @@ import { Acquisition, type LockOptions } from "./lock/acquisition.ts";
 import { Leadership, type Lock } from "./lock/lock.ts";
 import { LockQueue } from "./lock/lock-queue.ts";
 import { SpareKeys } from "./lock/spare-keys.ts";
-import { MemberCalls, type MemberChange, type MemberReference } from "./member-calls.ts";
-import type { MemberList, MemberStatus } from "./member-list.ts";
-import type { NodeStatus } from "./node-status.ts";
-import type { Operation } from "./operation.ts";
-import { type FoundRange, operations, type Previous } from "./operations.ts";
-import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./range-reads.ts";
-import type { NextValue } from "./read-then-write.ts";
+import type { RangeOptions, ReadOptions, ScanOptions, VersionsOptions } from "./reads/range-reads.ts";
+import type { Scan } from "./reads/scan.ts";
+import type { KeyVersion, ScannedRecord } from "./reads/scanned-record.ts";
+import { SnapshotStream } from "./reads/snapshot-stream.ts";
+import type { Stale, StaleOptions } from "./reads/stale-read.ts";
 import type { KeyRecord } from "./remaining-time.ts";
-import type { Scan } from "./scan.ts";
-import type { KeyVersion, ScannedRecord } from "./scanned-record.ts";
-import { SnapshotStream } from "./snapshot-stream.ts";
-import type { Stale, StaleOptions } from "./stale-read.ts";
-import type {
-  CompleteTransaction,
-  ConditionalTransaction,
-  ElseResult,
-  NewTransaction,
-  ReadyTransaction,
-  ThenResult,
-} from "./transaction-builder.ts";
 import { Auth, type Token } from "./users/client-auth.ts";
 import { type PermittedKeys, Roles } from "./users/client-roles.ts";
 import { Users } from "./users/client-users.ts";
@@ -66,13 +53,26 @@ import { type FollowUpdate, follow } from "./watch/follow.ts";
 import type { Watch } from "./watch/open-watch.ts";
 import type { WatchEvent, WatchUpdate } from "./watch/watch-event.ts";
 import type { FollowOptions, WatchOptions } from "./watch/watch-options.ts";
+import { type Comparable, type Comparison, compare } from "./writes/comparisons.ts";
+import { type BatchChange, valueBytes } from "./writes/compound-writes.ts";
+import type { Operation } from "./writes/operation.ts";
+import { type FoundRange, operations, type Previous } from "./writes/operations.ts";
+import type { NextValue } from "./writes/read-then-write.ts";
+import type {
+  CompleteTransaction,
+  ConditionalTransaction,
+  ElseResult,
+  NewTransaction,
+  ReadyTransaction,
+  ThenResult,
+} from "./writes/transaction-builder.ts";
 
 export type { Access } from "../kv/users/user-change.ts";
 export type { Address } from "../lib/address.ts";
 export { type ErrorCode, KvraftError } from "../lib/error.ts";
 export { ClientEnd } from "../rpc/client-end.ts";
 export type { ConnectResult } from "../rpc/try-connect.ts";
-export type { GivenServers } from "./given-options.ts";
+export type { GivenServers } from "./arguments/given-options.ts";
 export type { Outcome } from "./kv-error.ts";
 export type { AuthStatus, Role, RolePermission, User } from "./users/user-list.ts";
 export type {

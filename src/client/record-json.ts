@@ -3,8 +3,8 @@
 import { isUtf8 } from "../env/is-utf8.ts";
 import type { KeyRecord } from "../kv/key-record.ts";
 import { type Bytes, fromUtf8, toHex } from "../lib/bytes.ts";
-import type { MemberList } from "./member-list.ts";
-import type { KeyVersion } from "./scanned-record.ts";
+import type { MemberList } from "./cluster/member-list.ts";
+import type { KeyVersion } from "./reads/scanned-record.ts";
 import type { Role, RolePermission } from "./users/user-list.ts";
 import type { WatchEvent } from "./watch/watch-event.ts";
 

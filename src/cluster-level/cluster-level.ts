@@ -9,9 +9,9 @@
  * @module
  */
 import { type AbstractDatabaseHooks, type AbstractDatabaseOptions, AbstractLevel } from "abstract-level";
+import { checkServers, shown } from "../client/arguments/given-options.ts";
+import { keyOf } from "../client/arguments/given-range.ts";
 import { keysPerSliceMax } from "../client/client-limits.ts";
-import { checkServers, shown } from "../client/given-options.ts";
-import { keyOf } from "../client/given-range.ts";
 import {
   type BatchChange,
   type GivenBytes,
@@ -20,7 +20,7 @@ import {
   makeKVClient,
   type ReadOptions,
 } from "../client/kv-client.ts";
-import { incomplete } from "../client/range-deletion.ts";
+import { incomplete } from "../client/writes/range-deletion.ts";
 import { realClientEnv } from "../env/client-env.ts";
 import type { Clock } from "../env/clock.ts";
 import { type Bytes, copyBytes } from "../lib/bytes.ts";

@@ -1,4 +1,4 @@
-import type { GivenRange } from "../client/given-range.ts";
+import type { GivenRange } from "../client/arguments/given-range.ts";
 import { type Bytes, compareBytes } from "../lib/bytes.ts";
 
 /** The bounds of a range as Level gives them. `gte` overrides `gt`, and `lte` overrides `lt`. */

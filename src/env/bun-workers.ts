@@ -15,8 +15,8 @@ import {
 } from "node:worker_threads";
 import { assert } from "../lib/assert.ts";
 import { KvraftError, messageOf } from "../lib/error.ts";
-import { BunDisk } from "./bun-disk.ts";
-import { SqliteTables } from "./sqlite-tables.ts";
+import { BunDisk } from "./disk/bun-disk.ts";
+import { SqliteTables } from "./tables/sqlite-tables.ts";
 import type { MakeWorkerService, WorkerPace, WorkerService, Workers, WorkerThread } from "./workers.ts";
 
 /** The data that a worker gets when it starts. */

@@ -1,8 +1,8 @@
 import { BunClock } from "./bun-clock.ts";
-import { BunNet } from "./bun-net.ts";
 import type { Clock } from "./clock.ts";
-import type { Dialer } from "./net.ts";
-import { NodeNet } from "./node-net.ts";
+import { BunNet } from "./net/bun-net.ts";
+import type { Dialer } from "./net/net.ts";
+import { NodeNet } from "./net/node-net.ts";
 
 /** Returns the real clock and the real network of a client, on Bun or on Node.js. `BunClock` works on both. */
 export function realClientEnv(): { readonly clock: Clock; readonly net: Dialer } {

@@ -3,9 +3,9 @@ import { fileURLToPath } from "node:url";
 import { KvraftError } from "../lib/error.ts";
 import { BunClock } from "./bun-clock.ts";
 import { BunWorkers } from "./bun-workers.ts";
+import { ClaimingDisk } from "./disk/folder-claim.ts";
 import type { Env } from "./env.ts";
-import { ClaimingDisk } from "./folder-claim.ts";
-import { SqliteTables } from "./sqlite-tables.ts";
+import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The system services that the store needs when it is embedded as a library in another program. */
 export interface EmbeddedEnv extends Pick<Env, "clock" | "disk" | "tables" | "workers" | "random32"> {

@@ -1,9 +1,9 @@
 import type { Clock } from "./clock.ts";
-import type { Disk } from "./disk.ts";
-import type { Net } from "./net.ts";
-import type { Passwords } from "./passwords.ts";
+import type { Passwords } from "./crypto/passwords.ts";
+import type { Disk } from "./disk/disk.ts";
+import type { Net } from "./net/net.ts";
 import type { ProcessUsage } from "./process-usage.ts";
-import type { Tables } from "./tables.ts";
+import type { Tables } from "./tables/tables.ts";
 import type { Workers } from "./workers.ts";
 
 /**

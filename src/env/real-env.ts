@@ -1,11 +1,11 @@
 import { BunClock } from "./bun-clock.ts";
-import { BunDisk } from "./bun-disk.ts";
-import { BunNet } from "./bun-net.ts";
 import { BunWorkers } from "./bun-workers.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
+import { BunDisk } from "./disk/bun-disk.ts";
 import type { Env } from "./env.ts";
+import { BunNet } from "./net/bun-net.ts";
 import { freeDiskBytes, processUsage } from "./process-usage.ts";
-import { SqliteTables } from "./sqlite-tables.ts";
+import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The file that a worker runs: the binary, or `main.ts` when kvraft runs from source. */
 export const workerProgram: string = Bun.isStandaloneExecutable

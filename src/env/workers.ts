@@ -1,5 +1,5 @@
-import type { Disk } from "./disk.ts";
-import type { Tables } from "./tables.ts";
+import type { Disk } from "./disk/disk.ts";
+import type { Tables } from "./tables/tables.ts";
 
 /** The system services available in a worker thread. Unlike the main thread, a worker may block on disk I/O. */
 export interface WorkerEnv {

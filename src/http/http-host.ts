@@ -1,9 +1,9 @@
 import type { KVClient, SnapshotStream } from "../client/kv-client.ts";
 import type { Limits, LogLevel } from "../config/config.ts";
 import type { HttpSettings } from "../config/http-settings.ts";
+import type { ReloadableTls } from "../env/crypto/tls.ts";
 import type { Env } from "../env/env.ts";
-import type { Socket, SocketHandler } from "../env/net.ts";
-import type { ReloadableTls } from "../env/tls.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Status } from "../kv/result-status.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { Credential, Grant } from "../kv/users/user-messages.ts";

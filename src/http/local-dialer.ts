@@ -1,5 +1,5 @@
 import type { Clock } from "../env/clock.ts";
-import type { Dialer, Socket, SocketHandler } from "../env/net.ts";
+import type { Dialer, Socket, SocketHandler } from "../env/net/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
 
 /** An in-process socket buffers at most this many unread bytes. So it delivers at most this many per event loop turn. */

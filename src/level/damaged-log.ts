@@ -1,4 +1,4 @@
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import { readAroundBadSectors } from "../leveldb/repair/bad-sectors.ts";
 import type { LoggedWrite } from "../leveldb/repair/rebuild.ts";
 import type { LostWrites } from "../leveldb/repair/repair-report.ts";

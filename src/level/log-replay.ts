@@ -1,4 +1,4 @@
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
 import type { LevelDB as Store } from "../leveldb/level-db.ts";

@@ -1,4 +1,4 @@
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type LogFile, recordsOf } from "./log-record.ts";
 

@@ -1,4 +1,4 @@
-import type { DiskFile } from "../env/disk.ts";
+import type { DiskFile } from "../env/disk/disk.ts";
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";

@@ -1,5 +1,5 @@
 /** Recognizes folders that belong to another database or to a server. Only reads file names, so it needs no lock. */
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { manifestName } from "./folder-names.ts";
 

@@ -12,7 +12,7 @@
  * throw CLOSED, except `close` and the properties (`sequence`, `applied` and so on). "Requires ..." names a duty of the
  * caller: a call that breaks it is a bug and throws an AssertionError.
  */
-import type { DiskLock } from "../env/disk.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";

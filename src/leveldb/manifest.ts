@@ -29,8 +29,8 @@
  *
  *     6B 76 72 61 66 74 4D 46  03 00  09 00 00 00  CB 12 5A 9D  01 00 00 00 00 00 00 00 00
  */
-import type { Disk } from "../env/disk.ts";
-import { replaceFile } from "../env/replace-file.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";

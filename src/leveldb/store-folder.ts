@@ -1,5 +1,5 @@
 /** Locks, creates and checks a store's folder for `LevelDB.open`, and removes the store's files for `LevelDB.destroy`. */
-import type { DiskLock } from "../env/disk.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
 import { KvraftError } from "../lib/error.ts";
 import { findingsOf } from "./check/check-store.ts";
 import { corruption } from "./corruption.ts";

@@ -1,4 +1,4 @@
-import type { DiskFile } from "../env/disk.ts";
+import type { DiskFile } from "../env/disk/disk.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { emptyBytes } from "../lib/bytes.ts";
 import {

@@ -2,7 +2,7 @@
  * Checks a Raft log for `kvraft doctor`, and changes nothing. A starting server uses the same rules to detect damage
  * (recovery.ts). The server stops at the first damage, but this check continues.
  */
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
 import { type Finding, type Progress, problemOf } from "../lib/examination.ts";

@@ -1,4 +1,4 @@
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import type { LogOwner } from "./log-options.ts";
 import { chainOf, readSegments } from "./recovery.ts";
 import { isUnfinishedName } from "./segment.ts";

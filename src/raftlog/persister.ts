@@ -1,4 +1,4 @@
-import type { Disk } from "../env/disk.ts";
+import type { Disk } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { Entry, EntryId, HardState, Index, LogView, Term } from "../raft/types.ts";

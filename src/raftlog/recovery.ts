@@ -12,7 +12,7 @@
  * This file changes nothing on the disk.
  */
 
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";

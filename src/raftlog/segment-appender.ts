@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import type { LogOptions } from "./log-options.ts";

@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from "../env/disk.ts";
+import type { Disk, DiskFile } from "../env/disk/disk.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { BatchReader } from "./batch-reader.ts";

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Socket, SocketHandler } from "../env/net.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";

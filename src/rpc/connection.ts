@@ -1,6 +1,6 @@
 import type { Clock } from "../env/clock.ts";
-import type { Socket } from "../env/net.ts";
-import { beginsTls } from "../env/tls.ts";
+import { beginsTls } from "../env/crypto/tls.ts";
+import type { Socket } from "../env/net/net.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { type ByteWriter, DecodeError } from "../lib/codec.ts";

@@ -1,5 +1,5 @@
-import type { Dialer } from "../env/net.ts";
-import type { TlsContext } from "../env/tls.ts";
+import type { TlsContext } from "../env/crypto/tls.ts";
+import type { Dialer } from "../env/net/net.ts";
 import type { Connection } from "./connection.ts";
 import type { HelloReply } from "./hello.ts";
 import type { ClusterKeys } from "./key-proof.ts";

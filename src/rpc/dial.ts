@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { ConnectFailure, Socket, SocketHandler } from "../env/net.ts";
+import type { ConnectFailure, Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Acceptor, Net, Socket, SocketHandler } from "../env/net.ts";
+import type { Acceptor, Net, Socket, SocketHandler } from "../env/net/net.ts";
 import { ByteWriter, DecodeError } from "../lib/codec.ts";
 import type { Closing, LinkOptions } from "./byte-link.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";

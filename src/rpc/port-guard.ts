@@ -1,5 +1,5 @@
-import type { Socket } from "../env/net.ts";
-import type { ReloadableTls } from "../env/tls.ts";
+import type { ReloadableTls } from "../env/crypto/tls.ts";
+import type { Socket } from "../env/net/net.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Connection } from "./connection.ts";

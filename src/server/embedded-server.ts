@@ -9,7 +9,7 @@
  */
 import { configBytesMax } from "../config/config.ts";
 import { parseServerConfig } from "../config/server-config.ts";
-import { readConfigFile } from "../env/read-config-file.ts";
+import { readConfigFile } from "../env/disk/read-config-file.ts";
 import { realEnv } from "../env/real-env.ts";
 import { envOf } from "../level/open-options.ts";
 import { KVServer, type KVServerOptions } from "./kv-server.ts";

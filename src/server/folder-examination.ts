@@ -2,7 +2,7 @@
  * Checks the data folder of a server that does not run: its identity, its Raft log and its store, and whether these
  * belong together. The check holds the lock of the folder and changes nothing.
  */
-import type { DiskLock } from "../env/disk.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
 import {
   type CheckEnv,
   checkStore,

@@ -1,7 +1,7 @@
 import { type ListedServer, peerAddressOf } from "../config/config.ts";
 import type { Clock, Timer } from "../env/clock.ts";
-import type { Disk } from "../env/disk.ts";
-import type { Net } from "../env/net.ts";
+import type { Disk } from "../env/disk/disk.ts";
+import type { Net } from "../env/net/net.ts";
 import { formatAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";

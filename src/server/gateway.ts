@@ -1,4 +1,4 @@
-import type { Socket, SocketHandler } from "../env/net.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import type { Login } from "../kv/users/login.ts";
 import type { ByteWriter } from "../lib/codec.ts";
 import type { Member } from "../replica/members/members.ts";

@@ -1,9 +1,9 @@
 import packageJson from "kvraft/package.json" with { type: "json" };
 import type { ListedServer, SecurityConfig, ServerConfig } from "../config/config.ts";
 import { liveLimits } from "../config/reload.ts";
-import { appendTo } from "../env/appended-file.ts";
 import type { Timer } from "../env/clock.ts";
-import type { DiskLock } from "../env/disk.ts";
+import { appendTo } from "../env/disk/appended-file.ts";
+import type { DiskLock } from "../env/disk/disk.ts";
 import type { Env } from "../env/env.ts";
 import { Prng } from "../env/prng.ts";
 import { realEnv } from "../env/real-env.ts";

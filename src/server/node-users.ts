@@ -1,4 +1,4 @@
-import { argon2 } from "../env/passwords.ts";
+import { argon2 } from "../env/crypto/passwords.ts";
 import { decodeCommand, usersCommand } from "../kv/command.ts";
 import type { Status } from "../kv/result-status.ts";
 import { clusterLogin } from "../kv/users/login.ts";

@@ -1,6 +1,6 @@
 import type { ListedServer } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
-import type { Net } from "../env/net.ts";
+import type { Net } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { NodeId } from "../raft/types.ts";

@@ -5,8 +5,9 @@
  *
  * Example: "0123456789abcdef 1798000000000\n".
  */
+
+import { replaceFile } from "../env/disk/replace-file.ts";
 import type { Env } from "../env/env.ts";
-import { replaceFile } from "../env/replace-file.ts";
 import { fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import { newId } from "../replica/folder/ids.ts";

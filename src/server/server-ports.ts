@@ -1,6 +1,6 @@
 import { peerAddressOf, type ServerConfig } from "../config/config.ts";
 import type { Env } from "../env/env.ts";
-import type { Socket, SocketHandler } from "../env/net.ts";
+import type { Socket, SocketHandler } from "../env/net/net.ts";
 import { type Address, formatAddress } from "../lib/address.ts";
 import type { Connection } from "../rpc/connection.ts";
 import type { HelloRole } from "../rpc/hello.ts";

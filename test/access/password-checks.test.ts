@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { argon2 } from "../../src/env/passwords.ts";
+import { argon2 } from "../../src/env/crypto/passwords.ts";
 import { checkCommand, usersCommand } from "../../src/kv/command.ts";
 import type { User } from "../../src/kv/users/user-rows.ts";
 import { addressHashesMax, hashesMax } from "../../src/service/access/access-limits.ts";

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
+import { replaceFile } from "../../src/env/disk/replace-file.ts";
 import type { Env } from "../../src/env/env.ts";
-import { replaceFile } from "../../src/env/replace-file.ts";
 import { usersCommand } from "../../src/kv/command.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { resetMarkName, writeResetMark } from "../../src/server/reset-mark.ts";

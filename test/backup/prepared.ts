@@ -1,8 +1,8 @@
 import type { CheckedBackup } from "../../src/backup/backup-reader.ts";
 import { restore } from "../../src/backup/restore.ts";
 import type { ServerConfig } from "../../src/config/config.ts";
-import type { Disk } from "../../src/env/disk.ts";
-import type { BackupRow } from "../../src/env/sqlite-backup.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
+import type { BackupRow } from "../../src/env/tables/sqlite-backup.ts";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { MemoryTables } from "../leveldb/memory-tables.ts";

@@ -2,7 +2,7 @@
 import { expect, test } from "bun:test";
 import { restoredRevision, restoredState } from "../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../src/backup/state-row.ts";
-import type { BackupRow } from "../../src/env/sqlite-backup.ts";
+import type { BackupRow } from "../../src/env/tables/sqlite-backup.ts";
 import type { KeyRecord } from "../../src/kv/key-record.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";

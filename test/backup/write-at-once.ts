@@ -1,6 +1,9 @@
-import { SqliteBackupWriter } from "../../src/env/sqlite-backup.ts";
+import { SqliteBackupWriter } from "../../src/env/tables/sqlite-backup.ts";
 
-/** Writes backups of given names, each at a given moment; prints what became of each. Arguments: folder, first moment, rounds. */
+/**
+ * Writes backups of given names, each at a given moment; prints what became of each. Arguments: folder, first moment,
+ * rounds.
+ */
 const [folder, start, rounds] = process.argv.slice(2);
 const told: string[] = [];
 for (let round = 0; round < Number(rounds); round++) {

@@ -1,5 +1,5 @@
 /** `make profile` shows where the leader and a follower spend their time. docs/benchmarks.md describes the options. */
-import { counterTable } from "../../src/cli/counter-table.ts";
+import { counterTable } from "../../src/cli/status/counter-table.ts";
 import type { NodeStatus } from "../../src/client/kv-client.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { checked, runBenchmark } from "./benchmark.ts";

@@ -1,7 +1,7 @@
 import { type ClientEnv, type KVClient, KVError, operations } from "../../src/client/kv-client.ts";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
 import type { Clock, Timer } from "../../src/env/clock.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { until } from "../e2e/wait.ts";
 import { holdOnce, LockHistory, lockPrefix } from "../history/lock-workload.ts";

@@ -2,7 +2,7 @@ import { afterAll, describe, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-dev-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

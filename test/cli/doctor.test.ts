@@ -13,8 +13,8 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { defaultLimits, defaultTimings, type ServerConfig } from "../../src/config/config.ts";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import { SqliteTables } from "../../src/env/sqlite-tables.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { replaceNodeAdvice } from "../../src/lib/error.ts";

@@ -1,8 +1,8 @@
-import type { SendChange } from "../../src/client/change.ts";
-import { rangeOf } from "../../src/client/given-range.ts";
+import { rangeOf } from "../../src/client/arguments/given-range.ts";
 import type { ScanOptions, VersionsOptions } from "../../src/client/kv-client.ts";
 import { failureOf, KVError } from "../../src/client/kv-error.ts";
-import { KeyVersion, ScannedRecord } from "../../src/client/scanned-record.ts";
+import { KeyVersion, ScannedRecord } from "../../src/client/reads/scanned-record.ts";
+import type { SendChange } from "../../src/client/writes/change.ts";
 import { type TransactionCommand, TransactionExecution } from "../../src/kv/commands/transaction.ts";
 import { emptyState, type State } from "../../src/kv/state.ts";
 import type { Operation } from "../../src/kv/transaction/transaction.ts";

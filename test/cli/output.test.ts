@@ -1,6 +1,6 @@
 import { describe, expect, test } from "bun:test";
 import { commands } from "../../src/cli/commands.ts";
-import { jsonLine } from "../../src/cli/output.ts";
+import { jsonLine } from "../../src/cli/output/output.ts";
 import { labelOf } from "../../src/cli/prompt/cluster-label.ts";
 import { withShortLines } from "../../src/cli/prompt/short-lines.ts";
 import { KVError } from "../../src/client/kv-error.ts";

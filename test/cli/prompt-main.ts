@@ -3,7 +3,7 @@ import { processContext } from "../../src/cli/process-context.ts";
 import { runRepl } from "../../src/cli/prompt/repl.ts";
 import type { BatchChange, Scan, ScanOptions } from "../../src/client/kv-client.ts";
 import { KVError } from "../../src/client/kv-error.ts";
-import { ScannedRecord } from "../../src/client/scanned-record.ts";
+import { ScannedRecord } from "../../src/client/reads/scanned-record.ts";
 import { FakeClient } from "./world.ts";
 
 /**

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { LineWriter } from "../../src/cli/line-writer.ts";
+import { LineWriter } from "../../src/cli/output/line-writer.ts";
 import { quoteWord, showBytes, splitWords } from "../../src/cli/prompt/quoting.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../src/lib/bytes.ts";

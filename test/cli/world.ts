@@ -1,9 +1,9 @@
 import type { SnapshotSource } from "../../src/backup/save.ts";
 import { runCommandLine } from "../../src/cli/commands.ts";
 import type { Client, Context, Environment } from "../../src/cli/context.ts";
+import { type GivenRange, keyOf } from "../../src/client/arguments/given-range.ts";
 import type { CallOptions } from "../../src/client/call-options.ts";
-import { CompoundWrites } from "../../src/client/compound-writes.ts";
-import { type GivenRange, keyOf } from "../../src/client/given-range.ts";
+import type { RemovedNode } from "../../src/client/cluster/member-list.ts";
 import type {
   BatchChange,
   GivenBytes,
@@ -21,8 +21,8 @@ import type {
   VersionsOptions,
 } from "../../src/client/kv-client.ts";
 import { failureOf, KVError } from "../../src/client/kv-error.ts";
-import type { RemovedNode } from "../../src/client/member-list.ts";
-import { NewTransaction } from "../../src/client/transaction-builder.ts";
+import { CompoundWrites } from "../../src/client/writes/compound-writes.ts";
+import { NewTransaction } from "../../src/client/writes/transaction-builder.ts";
 import { type Address, formatAddress } from "../../src/lib/address.ts";
 import { type Bytes, concatBytes, fromUtf8, toHex, toUtf8 } from "../../src/lib/bytes.ts";
 import { planChange } from "../../src/replica/members/change-plan.ts";

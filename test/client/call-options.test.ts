@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf, KVClient, makeKVClient } from "../../src/client/kv-client.ts";
-import type { Net } from "../../src/env/net.ts";
+import type { Net } from "../../src/env/net/net.ts";
 import { World } from "../server/world.ts";
 import { Call, FakeCluster } from "./fake-cluster.ts";
 

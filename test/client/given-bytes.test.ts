@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { bytesOf, type GivenBytes, keepBytes } from "../../src/client/given-bytes.ts";
+import { bytesOf, type GivenBytes, keepBytes } from "../../src/client/arguments/given-bytes.ts";
 import { toHex } from "../../src/lib/bytes.ts";
 
 const hexOf = (given: GivenBytes) => toHex(bytesOf(keepBytes("value", given)));

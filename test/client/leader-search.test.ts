@@ -1,5 +1,5 @@
 import { describe, expect, test } from "bun:test";
-import { LeaderSearch } from "../../src/client/leader-search.ts";
+import { LeaderSearch } from "../../src/client/leader/leader-search.ts";
 import type { Address } from "../../src/lib/address.ts";
 import type { ClientEnd } from "../../src/rpc/client-end.ts";
 import { noId } from "../../src/rpc/hello.ts";

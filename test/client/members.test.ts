@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { memberListOf } from "../../src/client/member-list.ts";
+import { memberListOf } from "../../src/client/cluster/member-list.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { decodeChangeMembers } from "../../src/rpc/member-messages.ts";
 import { method } from "../../src/rpc/method.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../src/client/client-ends.ts";
+import { displacedOf, nodeStatusOf } from "../../src/client/cluster/node-status.ts";
 import { KVClient } from "../../src/client/kv-client.ts";
-import { displacedOf, nodeStatusOf } from "../../src/client/node-status.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { Call, FakeCluster, type FakeServer } from "./fake-cluster.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
 import type { KVClient, KVError, ScanOptions } from "kvraft";
-import { readRecords } from "../../src/client/scanned-record.ts";
+import { readRecords } from "../../src/client/reads/scanned-record.ts";
 import { encodeKeyRecord } from "../../src/kv/key-record.ts";
 import { decodePage, pageEnd, recordRow } from "../../src/kv/range-read.ts";
 import { ByteReader, ByteWriter } from "../../src/lib/codec.ts";

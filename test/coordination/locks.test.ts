@@ -1,9 +1,9 @@
 import { expect, test } from "bun:test";
 import { getEventListeners } from "node:events";
 import { ClientCore } from "../../src/client/client-core.ts";
-import { CompoundWrites, readRevision } from "../../src/client/compound-writes.ts";
 import { clientEndsOf, compare, type KVClient, type Lock, operations } from "../../src/client/kv-client.ts";
 import { withLockCondition } from "../../src/client/lock/while-held.ts";
+import { CompoundWrites, readRevision } from "../../src/client/writes/compound-writes.ts";
 import { leaseKeysMax } from "../../src/kv/state-limits.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 

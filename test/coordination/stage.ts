@@ -1,5 +1,5 @@
 import { clientEndsOf, KVClient, type KVError } from "../../src/client/kv-client.ts";
-import type { Dialer } from "../../src/env/net.ts";
+import type { Dialer } from "../../src/env/net/net.ts";
 import { World } from "../server/world.ts";
 
 /** A client whose traffic a test can count and hold back. */

@@ -1,7 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../src/env/prng.ts";
 import type { NodeId } from "../../src/raft/types.ts";
 import { BootMemory } from "../../src/replica/boots/boot-memory.ts";

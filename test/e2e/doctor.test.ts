@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { runPath } from "../../src/leveldb/folder-names.ts";
 import { filesOf, readManifest } from "../../src/leveldb/manifest.ts";
 import { kvraft } from "./binary.ts";

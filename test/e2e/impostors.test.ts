@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { encodeCommand } from "../../src/kv/command.ts";
 import { nobody } from "../../src/kv/command-head.ts";

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { writeFileSync } from "node:fs";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { statusOf } from "../../src/kv/result-status.ts";

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { BootMemory } from "../../src/replica/boots/boot-memory.ts";
 import { until } from "./wait.ts";
 

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { atEnd, cleanUp, temporaryFolder, track } from "./processes.ts";

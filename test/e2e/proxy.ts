@@ -1,5 +1,5 @@
 import type { Socket } from "bun";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { frameKind } from "../../src/rpc/frame.ts";
 import { frameHeaderBytes } from "../../src/rpc/wire-limits.ts";

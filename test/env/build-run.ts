@@ -1,4 +1,4 @@
-import type { Tables } from "../../src/env/tables.ts";
+import type { Tables } from "../../src/env/tables/tables.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 
 /** Builds a complete file of blocks. After an error no file is left. */

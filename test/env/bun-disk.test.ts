@@ -3,13 +3,13 @@ import { execFileSync, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import type { DiskFile } from "../../src/env/disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import type { DiskFile } from "../../src/env/disk/disk.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 
 const root = fs.mkdtempSync(join(tmpdir(), "kvraft-disk-"));
 const disk = new BunDisk();
-const source = join(import.meta.dir, "../../src/env/bun-disk.ts");
+const source = join(import.meta.dir, "../../src/env/disk/bun-disk.ts");
 
 afterAll(() => fs.rmSync(root, { recursive: true, force: true }));
 

@@ -2,8 +2,8 @@ import { afterEach, expect, test } from "bun:test";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunNet } from "../../src/env/bun-net.ts";
-import type { Acceptor, Socket, SocketHandler } from "../../src/env/net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
+import type { Acceptor, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 
 const net = new BunNet();

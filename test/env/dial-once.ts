@@ -1,5 +1,5 @@
 /** Tries to connect to the host and the port in its arguments, and prints the failure. */
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 
 const [host = "", port = ""] = process.argv.slice(2);
 new BunNet().connect(

@@ -3,7 +3,7 @@
  * before and after it cancels some attempts to connect.
  */
 import { readdirSync } from "node:fs";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 
 const net = new BunNet();
 const handler = { data: () => {}, drain: () => {}, ended: () => {}, closed: () => {} };

@@ -4,8 +4,8 @@
  */
 import { spawnSync } from "node:child_process";
 import { fdatasync, openSync, write, writeFileSync } from "node:fs";
-import { BunNet } from "../../src/env/bun-net.ts";
-import { lookupsMax } from "../../src/env/host-names.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
+import { lookupsMax } from "../../src/env/net/host-names.ts";
 
 const [folder = ""] = process.argv.slice(2);
 /**

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { freshMs, HostNames, lookupsMax, staleAfterMs } from "../../src/env/host-names.ts";
-import { hostsOf, namesToAsk } from "../../src/env/resolver.ts";
+import { freshMs, HostNames, lookupsMax, staleAfterMs } from "../../src/env/net/host-names.ts";
+import { hostsOf, namesToAsk } from "../../src/env/net/resolver.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 /** A resolver whose answers a test sends. */

@@ -3,8 +3,8 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import { OverlayDisk } from "../../src/env/overlay-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import { OverlayDisk } from "../../src/env/disk/overlay-disk.ts";
 import { fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "kvraft-overlay-"));

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readGivenFile } from "../../src/env/read-given-file.ts";
+import { readGivenFile } from "../../src/env/disk/read-given-file.ts";
 
 const root = mkdtempSync(join(tmpdir(), "kvraft-given-"));
 afterAll(() => rmSync(root, { recursive: true }));

@@ -1,5 +1,5 @@
 /** bun-net.test.ts runs this program. It connects to a peer that resets each connection as soon as it opens. */
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 
 const dials = 50;
 let exceptions = 0;

@@ -1,6 +1,6 @@
 import { Database } from "bun:sqlite";
 import { afterAll, expect, test } from "bun:test";
-import { SqliteBlocks, schema } from "../../src/env/sqlite-blocks.ts";
+import { SqliteBlocks, schema } from "../../src/env/tables/sqlite-blocks.ts";
 import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 
 afterAll(cleanUp);

@@ -4,10 +4,10 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readdirSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { SqliteTables } from "../../src/env/sqlite-tables.ts";
-import { pageBlockBytes } from "../../src/env/tables.ts";
+import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
+import { pageBlockBytes } from "../../src/env/tables/tables.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import { buildRun } from "./build-run.ts";
@@ -44,8 +44,8 @@ function runLimited(blocks: number, code: string): string {
   const script = join(folder, `limited-${++files}.ts`);
   writeFileSync(
     script,
-    `import { BunDisk } from ${JSON.stringify(join(sources, "env/bun-disk.ts"))};
-import { SqliteTables } from ${JSON.stringify(join(sources, "env/sqlite-tables.ts"))};
+    `import { BunDisk } from ${JSON.stringify(join(sources, "env/disk/bun-disk.ts"))};
+import { SqliteTables } from ${JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"))};
 const [tables, disk] = [new SqliteTables(), new BunDisk()];
 ${code}`,
   );
@@ -61,7 +61,7 @@ function measured(code: string): number {
   const script = join(folder, `measured-${++files}.ts`);
   writeFileSync(
     script,
-    `import { SqliteTables } from ${JSON.stringify(join(sources, "env/sqlite-tables.ts"))};
+    `import { SqliteTables } from ${JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"))};
 const [tables, path] = [new SqliteTables(), ${JSON.stringify(path)}];
 const mebibytes = () => process.memoryUsage().rss / 1024 / 1024;
 ${code}`,
@@ -339,7 +339,7 @@ console.log(read.join() === ["late", ...names].join());`,
 /** Runs code in another process that may open at most this number of files. Returns its output. */
 function runWithDescriptors(count: number, code: string): string {
   const script = join(folder, `few-${++files}.ts`);
-  const place = JSON.stringify(join(sources, "env/sqlite-tables.ts"));
+  const place = JSON.stringify(join(sources, "env/tables/sqlite-tables.ts"));
   writeFileSync(script, `import { SqliteTables } from ${place};\n${code}`);
   const shell = `ulimit -n ${count}; exec "$0" "$1"`;
   return execFileSync("bash", ["-c", shell, process.execPath, script], { encoding: "utf8" }).trim();

@@ -1,8 +1,8 @@
 /** The tests that every implementation of Tables must pass. They compare the blocks of a file with an array. */
 import { describe, expect, test } from "bun:test";
-import type { Disk } from "../../src/env/disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
 import { Prng } from "../../src/env/prng.ts";
-import type { Table, Tables } from "../../src/env/tables.ts";
+import type { Table, Tables } from "../../src/env/tables/tables.ts";
 import { type Bytes, equalBytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import { buildRun } from "./build-run.ts";

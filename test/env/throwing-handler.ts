@@ -2,8 +2,8 @@
  * bun-net.test.ts runs this program. The handler with the name in the argument throws an exception, which must end
  * the process.
  */
-import { BunNet } from "../../src/env/bun-net.ts";
-import type { Socket, SocketHandler } from "../../src/env/net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
+import type { Socket, SocketHandler } from "../../src/env/net/net.ts";
 
 const where = process.argv[2];
 

@@ -4,7 +4,7 @@
  * must stay the same when it is encoded and decoded again.
  */
 
-import { replyOf } from "../../src/client/call-reply.ts";
+import { replyOf } from "../../src/client/leader/call-reply.ts";
 import { readUserList } from "../../src/client/users/user-list.ts";
 import { readNotice } from "../../src/client/watch/watch-connection.ts";
 import type { Prng } from "../../src/env/prng.ts";

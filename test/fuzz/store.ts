@@ -4,11 +4,11 @@
  */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import type { Disk } from "../../src/env/disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
 import type { Prng } from "../../src/env/prng.ts";
-import { SqliteTables } from "../../src/env/sqlite-tables.ts";
-import type { Tables } from "../../src/env/tables.ts";
+import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
+import type { Tables } from "../../src/env/tables/tables.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import type { Applied } from "../../src/leveldb/manifest.ts";
 import type { LevelDBOptions } from "../../src/leveldb/options.ts";

@@ -1,5 +1,5 @@
 import type { KeyRecord, ScannedRecord } from "../../src/client/kv-client.ts";
-import type { FoundRange } from "../../src/client/operations.ts";
+import type { FoundRange } from "../../src/client/writes/operations.ts";
 import { modelOfRecord } from "./model-of.ts";
 import type { ModelOperation, ModelResult } from "./transaction-model.ts";
 import type { ModelRecord } from "./versions.ts";

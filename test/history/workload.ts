@@ -1,5 +1,5 @@
 import { compare, type KVClient, KVError, operations, type ScanOptions } from "../../src/client/kv-client.ts";
-import type { ReadyTransaction } from "../../src/client/transaction-builder.ts";
+import type { ReadyTransaction } from "../../src/client/writes/transaction-builder.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import type { DatabaseOperation } from "./database-operation.ts";
 import { modelOf } from "./model-of.ts";

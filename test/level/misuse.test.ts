@@ -1,6 +1,6 @@
 // Goal: a mistake of a caller or an operator never loses data silently.
 import { expect, test } from "bun:test";
-import { replaceFile } from "../../src/env/replace-file.ts";
+import { replaceFile } from "../../src/env/disk/replace-file.ts";
 import { LevelDB, WriteBatch } from "../../src/level/embedded-level-db.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { contentOf } from "../leveldb/folder-content.ts";

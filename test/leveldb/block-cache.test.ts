@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { pageBlockBytes } from "../../src/env/tables.ts";
+import { pageBlockBytes } from "../../src/env/tables/tables.ts";
 import { RowBlock, sealBlock } from "../../src/leveldb/run/block.ts";
 import { BlockCache } from "../../src/leveldb/run/block-cache.ts";
 import { eachSeed } from "./seed.ts";

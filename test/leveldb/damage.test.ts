@@ -3,8 +3,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from "bun:tes
 import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import { SqliteTables } from "../../src/env/sqlite-tables.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import { emptyManifest, writeManifest } from "../../src/leveldb/manifest.ts";
 import { TableWriter } from "../../src/leveldb/run/table-writer.ts";

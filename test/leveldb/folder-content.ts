@@ -1,4 +1,4 @@
-import type { Disk } from "../../src/env/disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
 
 /** Returns a hash of each file in a folder, by its name. */
 export function contentOf(disk: Disk, folder: string): Record<string, string> {

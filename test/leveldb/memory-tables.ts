@@ -1,6 +1,6 @@
-import type { Disk, DiskFile } from "../../src/env/disk.ts";
-import type { FoundBlock, Table, TableBuilder, Tables } from "../../src/env/tables.ts";
-import { pageBytes } from "../../src/env/tables.ts";
+import type { Disk, DiskFile } from "../../src/env/disk/disk.ts";
+import type { FoundBlock, Table, TableBuilder, Tables } from "../../src/env/tables/tables.ts";
+import { pageBytes } from "../../src/env/tables/tables.ts";
 import { assert } from "../../src/lib/assert.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../src/lib/codec.ts";

@@ -1,5 +1,5 @@
-import type { Disk } from "../../src/env/disk.ts";
-import type { Tables } from "../../src/env/tables.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
+import type { Tables } from "../../src/env/tables/tables.ts";
 import type { Workers, WorkerThread } from "../../src/env/workers.ts";
 import { Upkeep } from "../../src/leveldb/upkeep/upkeep.ts";
 import { assert } from "../../src/lib/assert.ts";

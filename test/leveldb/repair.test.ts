@@ -1,10 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { BunDisk } from "../../src/env/bun-disk.ts";
-import type { Disk } from "../../src/env/disk.ts";
-import { SqliteTables } from "../../src/env/sqlite-tables.ts";
-import type { Tables } from "../../src/env/tables.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
+import { SqliteTables } from "../../src/env/tables/sqlite-tables.ts";
+import type { Tables } from "../../src/env/tables/tables.ts";
 import { checkStore } from "../../src/leveldb/check/check-store.ts";
 import { LevelDB } from "../../src/leveldb/level-db.ts";
 import { readManifest } from "../../src/leveldb/manifest.ts";

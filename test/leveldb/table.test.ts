@@ -1,7 +1,7 @@
 /** The file of a run: reads return exactly the rows that the writer has added. */
 
 import { expect, test } from "bun:test";
-import { pageBlockBytes } from "../../src/env/tables.ts";
+import { pageBlockBytes } from "../../src/env/tables/tables.ts";
 import { hashKey } from "../../src/leveldb/key-hash.ts";
 import { BlocksAhead } from "../../src/leveldb/run/blocks-ahead.ts";
 import { decodeFooter, encodeFooter } from "../../src/leveldb/run/table-footer.ts";

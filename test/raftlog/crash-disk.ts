@@ -1,4 +1,4 @@
-import type { Disk, DiskFile, DiskLock } from "../../src/env/disk.ts";
+import type { Disk, DiskFile, DiskLock } from "../../src/env/disk/disk.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { assert } from "../../src/lib/assert.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";

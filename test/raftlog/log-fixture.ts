@@ -1,4 +1,4 @@
-import type { Disk } from "../../src/env/disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import type { Entry, EntryKind, HardState, NodeId } from "../../src/raft/types.ts";

@@ -2,7 +2,7 @@ import { afterAll, expect, test } from "bun:test";
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../src/env/bun-disk.ts";
+import { BunDisk } from "../../src/env/disk/bun-disk.ts";
 import type { Persister, SavedState } from "../../src/raftlog/persister.ts";
 import { contentOf, entries, openLog, peer, print, smallOptions, state } from "./log-fixture.ts";
 
@@ -84,7 +84,7 @@ test("a process that is killed during a write leaves a log that can be opened", 
   const here = import.meta.dir;
   fs.writeFileSync(
     script,
-    `import { BunDisk } from ${JSON.stringify(join(here, "../../src/env/bun-disk.ts"))};
+    `import { BunDisk } from ${JSON.stringify(join(here, "../../src/env/disk/bun-disk.ts"))};
      import { entries, openLog } from ${JSON.stringify(join(here, "log-fixture.ts"))};
      const { log } = openLog(new BunDisk(), { segmentBytesMax: 200_000 }, ${JSON.stringify(folder)});
      const next = () => {

@@ -1,6 +1,6 @@
 /** The part of a node that its peers see, on a real socket. It listens on the port in its argument until it is killed. */
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Listener } from "../../src/rpc/listener.ts";
 
 const [port = "", nodeId = "", bootId = "", clusterId = ""] = process.argv.slice(2);

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { ConnectFailure } from "../../src/env/net.ts";
+import type { ConnectFailure } from "../../src/env/net/net.ts";
 import { firstPort, PeerWorld, peer } from "./peer-world.ts";
 
 // These tests are about `gone`. It reports the end of a peer's process once and at once, but only when the end is

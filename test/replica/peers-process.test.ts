@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from "bun:test";
 import { join } from "node:path";
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { Peers } from "../../src/replica/peers/peers.ts";
 import { until } from "../rpc/echo-service.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import type { Socket } from "../../src/env/net.ts";
+import type { Socket } from "../../src/env/net/net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { type Bytes, concatBytes, emptyBytes, fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { ByteLink, type Closing, type LinkOwner } from "../../src/rpc/byte-link.ts";

@@ -1,7 +1,7 @@
 import { BunClock } from "../../src/env/bun-clock.ts";
-import { BunNet } from "../../src/env/bun-net.ts";
 import type { Clock } from "../../src/env/clock.ts";
-import type { Net } from "../../src/env/net.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
+import type { Net } from "../../src/env/net/net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import type { Closing } from "../../src/rpc/byte-link.ts";
 import type { Connection } from "../../src/rpc/connection.ts";

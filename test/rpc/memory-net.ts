@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../src/env/clock.ts";
-import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net.ts";
+import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import type { Bytes } from "../../src/lib/bytes.ts";
 

@@ -4,8 +4,8 @@
  */
 import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../src/client/client-ends.ts";
+import type { MemberStatus } from "../../src/client/cluster/member-list.ts";
 import { KVClient } from "../../src/client/kv-client.ts";
-import type { MemberStatus } from "../../src/client/member-list.ts";
 import type { Address } from "../../src/lib/address.ts";
 import { readIdentity } from "../../src/replica/folder/identity.ts";
 import { CrashDisk } from "../raftlog/crash-disk.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { counterTable } from "../../src/cli/counter-table.ts";
+import { counterTable } from "../../src/cli/status/counter-table.ts";
 import { World } from "./world.ts";
 
 test("the status counts turns, log writes, appends and socket writes", async () => {

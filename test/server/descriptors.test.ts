@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { openTablesMaxOf } from "../../src/env/open-tables.ts";
+import { openTablesMaxOf } from "../../src/env/tables/open-tables.ts";
 import {
   checkDescriptors,
   clientsMaxOf,

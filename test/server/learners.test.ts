@@ -1,7 +1,7 @@
 /** Goal: no commit waits until a voter has got the state, because a server without the state does not become a voter. */
 import { expect, test } from "bun:test";
+import type { MemberStatus } from "../../src/client/cluster/member-list.ts";
 import type { KVClient } from "../../src/client/kv-client.ts";
-import type { MemberStatus } from "../../src/client/member-list.ts";
 import { readIdentity } from "../../src/replica/folder/identity.ts";
 import { type Machine, World } from "./world.ts";
 

@@ -1,5 +1,5 @@
 import type { Clock } from "../../src/env/clock.ts";
-import type { Passwords } from "../../src/env/passwords.ts";
+import type { Passwords } from "../../src/env/crypto/passwords.ts";
 
 /** Returns a text that has the form of an argon2id hash, and takes no time to compute. */
 export function quickHash(password: string): string {

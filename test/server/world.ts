@@ -9,7 +9,7 @@ import {
 } from "../../src/config/config.ts";
 import type { Clock, Timer } from "../../src/env/clock.ts";
 import type { Env } from "../../src/env/env.ts";
-import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net.ts";
+import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { supportedLevel } from "../../src/kv/level.ts";
 import type { Address } from "../../src/lib/address.ts";

@@ -2,7 +2,7 @@ import { expect, test } from "bun:test";
 import { clientEndsOf } from "../../src/client/client-ends.ts";
 import { KVClient } from "../../src/client/kv-client.ts";
 import type { KVError } from "../../src/client/kv-error.ts";
-import type { ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net.ts";
+import type { ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { AssertionError } from "../../src/lib/assert.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import type { NodeId } from "../../src/raft/types.ts";

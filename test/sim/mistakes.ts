@@ -1,5 +1,5 @@
+import type { MemberList } from "../../src/client/cluster/member-list.ts";
 import type { MemberChange } from "../../src/client/kv-client.ts";
-import type { MemberList } from "../../src/client/member-list.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import type { Mistake } from "./plan.ts";
 

@@ -1,7 +1,7 @@
 import { clientEndsOf } from "../../src/client/client-ends.ts";
 import type { LoginOptions } from "../../src/client/client-options.ts";
+import type { MemberStatus } from "../../src/client/cluster/member-list.ts";
 import { KVClient, KVError, type MemberChange } from "../../src/client/kv-client.ts";
-import type { MemberStatus } from "../../src/client/member-list.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { type Address, formatAddress } from "../../src/lib/address.ts";
 import { messageOf } from "../../src/lib/error.ts";

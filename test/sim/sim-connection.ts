@@ -1,4 +1,4 @@
-import type { Socket, SocketHandler } from "../../src/env/net.ts";
+import type { Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { type Bytes, emptyBytes } from "../../src/lib/bytes.ts";
 import { FrameSorter } from "./frame-sorter.ts";
 import { dataRetransmissionMs, dialRetransmissionMs, retransmissionMs } from "./retransmission.ts";

@@ -1,7 +1,7 @@
 import { expect, test } from "bun:test";
-import type { Disk } from "../../src/env/disk.ts";
+import type { Disk } from "../../src/env/disk/disk.ts";
+import { replaceFile } from "../../src/env/disk/replace-file.ts";
 import { Prng } from "../../src/env/prng.ts";
-import { replaceFile } from "../../src/env/replace-file.ts";
 import { fromUtf8, toUtf8 } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
 import type { Entry, HardState } from "../../src/raft/types.ts";

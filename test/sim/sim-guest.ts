@@ -1,4 +1,4 @@
-import { keyOf, rangeOf } from "../../src/client/given-range.ts";
+import { keyOf, rangeOf } from "../../src/client/arguments/given-range.ts";
 import {
   clientEndsOf,
   compare,
@@ -8,7 +8,7 @@ import {
   type Operation,
   operations,
 } from "../../src/client/kv-client.ts";
-import type { Dialer } from "../../src/env/net.ts";
+import type { Dialer } from "../../src/env/net/net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { guestKeys, guestPrefix, type Identity, type PermissionChecker } from "./permission-checker.ts";
 import type { ClientWorld } from "./sim-client.ts";

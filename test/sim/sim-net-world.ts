@@ -1,4 +1,4 @@
-import type { ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net.ts";
+import type { ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { Prng } from "../../src/env/prng.ts";
 import { type Bytes, concatBytes } from "../../src/lib/bytes.ts";
 import { ByteWriter } from "../../src/lib/codec.ts";

@@ -1,4 +1,4 @@
-import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net.ts";
+import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { emptyBytes } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";

@@ -11,11 +11,11 @@ const embeddedOnly = { because: "no server uses the embedded database; test/leve
 
 /** For each place, the canary that removes it, or the reason why the simulator cannot see its removal. */
 const sites: Record<string, { readonly canary: string } | { readonly because: string }> = {
-  "src/cli/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
+  "src/cli/output/new-file.ts: new BunDisk().syncFolder(dirname(this.#path));": {
     because: "no server writes an export",
   },
-  "src/env/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
-  "src/env/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
+  "src/env/disk/replace-file.ts: file.sync();": { canary: "sync-replaced-file-removed" },
+  "src/env/disk/replace-file.ts: disk.syncFolder(folder);": { canary: "sync-replaced-name-removed" },
   "src/level/log-replay.ts: disk.syncFolder(folder);": embeddedOnly,
   "src/level/log-replay.ts: log.sync();": embeddedOnly,
   "src/level/logged-store.ts: this.#log.sync();": embeddedOnly,

@@ -1,7 +1,7 @@
 /** Goal: with a cluster key, a stranger can neither dial a member nor answer as one, whatever it has recorded. */
 import { expect, test } from "bun:test";
-import { HmacKey } from "../../src/env/hmac-key.ts";
-import type { Dialer, Socket, SocketHandler } from "../../src/env/net.ts";
+import { HmacKey } from "../../src/env/crypto/hmac-key.ts";
+import type { Dialer, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { type Bytes, toUtf8 } from "../../src/lib/bytes.ts";
 import { Connection } from "../../src/rpc/connection.ts";
 import { withCredentials } from "../../src/rpc/dial-credentials.ts";

@@ -2,8 +2,8 @@
 
 import { afterAll, expect, test } from "bun:test";
 import { readFileSync, writeFileSync } from "node:fs";
+import { TlsFiles } from "../../src/env/crypto/tls-files.ts";
 import { realEnv } from "../../src/env/real-env.ts";
-import { TlsFiles } from "../../src/env/tls-files.ts";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { Listener } from "../../src/rpc/listener.ts";
 import { encodeJoin, type Join } from "../../src/rpc/member-messages.ts";

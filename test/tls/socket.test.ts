@@ -1,8 +1,8 @@
 /** Goal: a socket keeps the promises of net.ts after its upgrade to TLS. */
 import { afterAll, expect, test } from "bun:test";
-import { BunNet } from "../../src/env/bun-net.ts";
-import type { Socket, SocketHandler } from "../../src/env/net.ts";
-import { TlsFiles } from "../../src/env/tls-files.ts";
+import { TlsFiles } from "../../src/env/crypto/tls-files.ts";
+import { BunNet } from "../../src/env/net/bun-net.ts";
+import type { Socket, SocketHandler } from "../../src/env/net/net.ts";
 import { until } from "../e2e/wait.ts";
 import { type CertificateFiles, TestCa } from "./certificates.ts";
 import { host, Stage } from "./stage.ts";

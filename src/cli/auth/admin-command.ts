@@ -1,7 +1,7 @@
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem } from "../messages.ts";
-import { printDone } from "../output.ts";
+import { tellProblem } from "../output/messages.ts";
+import { printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 type Description = Pick<Command, "name" | "summary" | "usage" | "details" | "examples"> &

@@ -1,7 +1,7 @@
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 
 export const authResetCommand: Command = {
   name: "auth reset",

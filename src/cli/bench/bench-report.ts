@@ -1,6 +1,6 @@
 import { formatSize } from "../../config/units.ts";
-import { alignColumns } from "../columns.ts";
-import { jsonLine } from "../output.ts";
+import { alignColumns } from "../output/columns.ts";
+import { jsonLine } from "../output/output.ts";
 import type { BenchPlan } from "./bench-flags.ts";
 import type { Latencies } from "./latencies.ts";
 import type { Load, LoadResult } from "./load.ts";

@@ -2,7 +2,7 @@ import { BunClock } from "../../env/bun-clock.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { exitStatus, type InterruptStatus } from "../exit-status.ts";
-import { ProgressLine } from "../progress-line.ts";
+import { ProgressLine } from "../output/progress-line.ts";
 import type { BenchPlan } from "./bench-flags.ts";
 import { benchJson, benchText, formatMs } from "./bench-report.ts";
 import { Load } from "./load.ts";

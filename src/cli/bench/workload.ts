@@ -1,5 +1,5 @@
-import { compare } from "../../client/comparisons.ts";
-import { operations } from "../../client/operations.ts";
+import { compare } from "../../client/writes/comparisons.ts";
+import { operations } from "../../client/writes/operations.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Client } from "../context.ts";
 

@@ -3,7 +3,7 @@ import "reflect-metadata";
 import { createPrivateKey, KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
-import { pemBlocks } from "../../env/parsed-certificate.ts";
+import { pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {

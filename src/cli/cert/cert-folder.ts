@@ -1,15 +1,15 @@
 import * as fs from "node:fs";
-import { ParsedCertificate, pemBlocks } from "../../env/parsed-certificate.ts";
-import { pemBytesMax } from "../../env/tls-files.ts";
-import { nodeCrypto } from "../../env/tls-modules.ts";
+import { ParsedCertificate, pemBlocks } from "../../env/crypto/parsed-certificate.ts";
+import { pemBytesMax } from "../../env/crypto/tls-files.ts";
+import { nodeCrypto } from "../../env/crypto/tls-modules.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context, Flag } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
-import { NewFile } from "../new-file.ts";
-import { printDone } from "../output.ts";
+import { NewFile } from "../output/new-file.ts";
+import { printDone } from "../output/output.ts";
 import type { KeyPair, Validity } from "./authority.ts";
 
 export const dirFlag: Flag = {

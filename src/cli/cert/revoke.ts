@@ -1,12 +1,12 @@
-import { BunDisk } from "../../env/bun-disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
-import { pemBytesMax } from "../../env/tls-files.ts";
-import { nodeCrypto } from "../../env/tls-modules.ts";
+import { pemBytesMax } from "../../env/crypto/tls-files.ts";
+import { nodeCrypto } from "../../env/crypto/tls-modules.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import { fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { printDone } from "../output.ts";
+import { printDone } from "../output/output.ts";
 import { CertFolder, dirFlag, loadAuthority, peerFlag, readCertificates } from "./cert-folder.ts";
 
 export const certRevokeCommand: Command = {

@@ -1,8 +1,8 @@
-import type { ParsedCertificate } from "../../env/parsed-certificate.ts";
+import type { ParsedCertificate } from "../../env/crypto/parsed-certificate.ts";
 import { printable } from "../../rpc/printable.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import { readCertificates } from "./cert-folder.ts";
 
 export const certShowCommand: Command = {

@@ -1,8 +1,8 @@
 import { closeSync, constants, fstatSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import type { Subprocess } from "bun";
-import { BunDisk } from "../../env/bun-disk.ts";
-import type { DiskLock } from "../../env/disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import type { DiskLock } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { readIdentity } from "../../replica/folder/identity.ts";

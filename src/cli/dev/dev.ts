@@ -1,5 +1,5 @@
 import { defaultTimeoutMs } from "../../config/config.ts";
-import type { DiskLock } from "../../env/disk.ts";
+import type { DiskLock } from "../../env/disk/disk.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
@@ -7,9 +7,9 @@ import { loginOptions } from "../auth/login-options.ts";
 import type { Call, Client, Command, CommandGroup, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
-import { ProgressLine } from "../progress-line.ts";
+import { ProgressLine } from "../output/progress-line.ts";
 import { runRepl } from "../prompt/repl.ts";
-import { leaderOf } from "../status.ts";
+import { leaderOf } from "../status/status.ts";
 import { clusterOf, DevCluster, lockFolder } from "./dev-cluster.ts";
 import { type DevPlan, parseNodes, planDevCluster } from "./dev-plan.ts";
 import { isPortFree, reservePorts } from "./port-reservation.ts";

@@ -1,7 +1,7 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { BunDisk } from "../../env/bun-disk.ts";
-import type { DiskLock } from "../../env/disk.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import type { DiskLock } from "../../env/disk/disk.ts";
 import { KvraftError } from "../../lib/error.ts";
 
 const waitMsMax = 20_000;

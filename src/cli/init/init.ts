@@ -8,8 +8,8 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
-import { NewFile } from "../new-file.ts";
-import { jsonLine } from "../output.ts";
+import { NewFile } from "../output/new-file.ts";
+import { jsonLine } from "../output/output.ts";
 import { type Answers, configurationOf } from "./init-file.ts";
 import {
   dataDirQuestion,

@@ -1,7 +1,7 @@
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem } from "../messages.ts";
-import { decodeArgument, printDone } from "../output.ts";
+import { tellProblem } from "../output/messages.ts";
+import { decodeArgument, printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { lifetimeFlags, lifetimeIn } from "./lifetime-flags.ts";
 

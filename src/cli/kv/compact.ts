@@ -3,7 +3,7 @@ import { emptyBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Client, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { wholeNumber } from "./range-flags.ts";
 

@@ -1,7 +1,7 @@
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { keyNotFound } from "../messages.ts";
-import { decodeArgument, printDone } from "../output.ts";
+import { keyNotFound } from "../output/messages.ts";
+import { decodeArgument, printDone } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { parseTtl } from "./lifetime-flags.ts";
 

@@ -1,9 +1,9 @@
 import { versionJson } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { writeLines } from "../line-writer.ts";
-import { keyNotFound } from "../messages.ts";
-import { decodeArgument } from "../output.ts";
+import { writeLines } from "../output/line-writer.ts";
+import { keyNotFound } from "../output/messages.ts";
+import { decodeArgument } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { limitFlag, numberFlag, revisionFlag } from "./range-flags.ts";
 import { writeField } from "./record-lines.ts";

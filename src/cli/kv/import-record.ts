@@ -1,7 +1,7 @@
-import { expiresMsMax, isLeaseId } from "../../client/given-lifetime.ts";
+import { expiresMsMax, isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { decodeArgument } from "../output.ts";
+import { decodeArgument } from "../output/output.ts";
 import { type FieldForm, formOf, formsOf } from "./field-forms.ts";
 
 export interface ImportedPut {

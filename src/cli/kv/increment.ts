@@ -3,7 +3,7 @@ import { type Bytes, emptyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Client, Command, Syntax } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { decodeArgument, jsonField, jsonLine } from "../output.ts";
+import { decodeArgument, jsonField, jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 export const incrementCommand: Command = {

@@ -1,4 +1,4 @@
-import { type GivenLifetime, isLeaseId } from "../../client/given-lifetime.ts";
+import { type GivenLifetime, isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { formatDuration, parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";
 import { usageError } from "../args.ts";

@@ -1,8 +1,8 @@
 import { usageError } from "../args.ts";
 import type { Call, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { writeLines } from "../line-writer.ts";
-import { decodeArgument, jsonLine } from "../output.ts";
+import { writeLines } from "../output/line-writer.ts";
+import { decodeArgument, jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { limitFlag, numberFlag, rangeFlags, rangeOf, rangeOptions, revisionFlag } from "./range-flags.ts";
 import { writeKey, writeRecord } from "./record-lines.ts";

@@ -2,7 +2,7 @@ import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Syntax } from "../context.ts";
-import { decodeArgument } from "../output.ts";
+import { decodeArgument } from "../output/output.ts";
 
 export const prefixFlag: Flag = {
   name: "prefix",

@@ -2,8 +2,8 @@ import type { KeyRecord } from "../../client/kv-client.ts";
 import { recordJson } from "../../client/record-json.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Settings } from "../context.ts";
-import type { LineWriter } from "../line-writer.ts";
-import { encodeText, jsonField } from "../output.ts";
+import type { LineWriter } from "../output/line-writer.ts";
+import { encodeText, jsonField } from "../output/output.ts";
 
 /** Writes a key and its value as one line: separated by a tab, or as one JSON object. */
 export function writeRecord(lines: LineWriter, key: Bytes, record: KeyRecord, settings: Settings): void {

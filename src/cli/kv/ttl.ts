@@ -1,8 +1,8 @@
 import { lifetimeFields } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { keyNotFound } from "../messages.ts";
-import { decodeArgument, jsonField, jsonLine } from "../output.ts";
+import { keyNotFound } from "../output/messages.ts";
+import { decodeArgument, jsonField, jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { formatRemaining } from "./lifetime-flags.ts";
 

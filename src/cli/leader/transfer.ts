@@ -1,8 +1,8 @@
-import type { MemberList, MemberStatus } from "../../client/member-list.ts";
+import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
 import type { Client, Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { findNode, noMember, parseMemberName } from "../member/name.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 export const leaderTransferCommand: Command = {

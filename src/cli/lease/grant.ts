@@ -1,7 +1,7 @@
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId, parseTtl } from "../kv/lifetime-flags.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 export const leaseGrantCommand: Command = {

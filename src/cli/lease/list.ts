@@ -3,8 +3,8 @@ import type { ListedLease } from "../../kv/lease/lease-read.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { formatRemaining } from "../kv/lifetime-flags.ts";
-import { type LineWriter, writeLines } from "../line-writer.ts";
-import { keysText } from "../output.ts";
+import { type LineWriter, writeLines } from "../output/line-writer.ts";
+import { keysText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 export const leaseListCommand: Command = {

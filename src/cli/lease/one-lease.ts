@@ -1,7 +1,7 @@
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { parseLeaseId } from "../kv/lifetime-flags.ts";
-import { tellProblem } from "../messages.ts";
+import { tellProblem } from "../output/messages.ts";
 import { withClient } from "../with-client.ts";
 
 /**

@@ -3,7 +3,7 @@ import { hasCode } from "../../client/kv-error.ts";
 import type { Client, Context } from "../context.ts";
 import { describeError } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
-import { printDone } from "../output.ts";
+import { printDone } from "../output/output.ts";
 import { commandOnLease } from "./one-lease.ts";
 
 /** The longest pause between two renewals by --keep-alive, in ms. It limits how long a revoked lease goes unnoticed. */

@@ -1,4 +1,4 @@
-import { printDone } from "../output.ts";
+import { printDone } from "../output/output.ts";
 import { commandOnLease } from "./one-lease.ts";
 
 export const leaseRevokeCommand = commandOnLease(

@@ -1,6 +1,6 @@
 import { writeKey } from "../kv/record-lines.ts";
-import { LineWriter } from "../line-writer.ts";
-import { jsonField, jsonLine } from "../output.ts";
+import { LineWriter } from "../output/line-writer.ts";
+import { jsonField, jsonLine } from "../output/output.ts";
 import { leaseFields, writeLease } from "./list.ts";
 import { commandOnLease } from "./one-lease.ts";
 

@@ -4,8 +4,8 @@ import type { Command, Context, Settings } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { untilStopped } from "../interruption.ts";
 import { writeField, writeRecord } from "../kv/record-lines.ts";
-import { LineWriter } from "../line-writer.ts";
-import { decodeArgument } from "../output.ts";
+import { LineWriter } from "../output/line-writer.ts";
+import { decodeArgument } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { lockFlags, lockStatuses, nameIn, runUnderLock } from "./under-lock.ts";
 

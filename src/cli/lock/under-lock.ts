@@ -13,8 +13,8 @@ import { cannotStart } from "../cannot-start.ts";
 import type { Call, Client, Context, Flag, Syntax } from "../context.ts";
 import { describeError, exitStatus, Interruption } from "../exit-status.ts";
 import { durationWithUnit, parseTtl } from "../kv/lifetime-flags.ts";
-import { tellError, tellProblem } from "../messages.ts";
-import { decodeArgument, encodeText } from "../output.ts";
+import { tellError, tellProblem } from "../output/messages.ts";
+import { decodeArgument, encodeText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
 

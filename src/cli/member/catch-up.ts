@@ -1,8 +1,8 @@
+import { isToldByLeader, type MemberList, type MemberStatus } from "../../client/cluster/member-list.ts";
 import { KVError } from "../../client/kv-error.ts";
-import { isToldByLeader, type MemberList, type MemberStatus } from "../../client/member-list.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import type { Client, Context } from "../context.ts";
-import { ProgressLine } from "../progress-line.ts";
+import { ProgressLine } from "../output/progress-line.ts";
 import { type DoneChange, doneChange } from "./done-change.ts";
 import { type FoundNode, findNode, type MemberName, neverMember, noMember } from "./name.ts";
 

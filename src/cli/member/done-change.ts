@@ -1,6 +1,6 @@
 import type { Call, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import type { FoundNode } from "./name.ts";
 
 /** The result of a finished change of the members. */

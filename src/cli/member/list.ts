@@ -1,9 +1,9 @@
-import type { MemberList, MemberStatus } from "../../client/member-list.ts";
+import type { MemberList, MemberStatus } from "../../client/cluster/member-list.ts";
 import { memberListJson } from "../../client/record-json.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { type Column, narrowTable } from "../narrow-table.ts";
-import { jsonLine } from "../output.ts";
+import { type Column, narrowTable } from "../output/narrow-table.ts";
+import { jsonLine } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 
 export const memberListCommand: Command = {

@@ -1,4 +1,4 @@
-import type { MemberList, MemberStatus, RemovedNode } from "../../client/member-list.ts";
+import type { MemberList, MemberStatus, RemovedNode } from "../../client/cluster/member-list.ts";
 import { formatAddress, parseAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { isServerName } from "../../lib/server-name.ts";

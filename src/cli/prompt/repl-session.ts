@@ -15,7 +15,7 @@ import type {
 } from "../context.ts";
 import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
 import { helpCommand, promptHelp } from "../help.ts";
-import { stderrFor, tellError } from "../messages.ts";
+import { stderrFor, tellError } from "../output/messages.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
 import { splitWords } from "./quoting.ts";

@@ -7,7 +7,7 @@ import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
 import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
-import { decodeArgument, encodeText, jsonLine } from "../output.ts";
+import { decodeArgument, encodeText, jsonLine } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 
 export const permissionFlags: readonly Flag[] = [

@@ -6,7 +6,7 @@ import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
-import { printDone } from "../output.ts";
+import { printDone } from "../output/output.ts";
 import { ServerLog } from "./log.ts";
 import { notifySystemd } from "./notify-systemd.ts";
 import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";

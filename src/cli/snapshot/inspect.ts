@@ -3,9 +3,9 @@ import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellError } from "../messages.ts";
-import { jsonLine, keysText } from "../output.ts";
-import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
+import { tellError } from "../output/messages.ts";
+import { jsonLine, keysText } from "../output/output.ts";
+import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 
 export const snapshotInspectCommand: Command = {
   name: "snapshot inspect",

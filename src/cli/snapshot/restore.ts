@@ -3,8 +3,8 @@ import type { ServerConfig } from "../../config/config.ts";
 import type { Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { folderFlag } from "../folder-flag.ts";
-import { jsonLine, keysText } from "../output.ts";
-import { ProgressLine, percentOf } from "../progress-line.ts";
+import { jsonLine, keysText } from "../output/output.ts";
+import { ProgressLine, percentOf } from "../output/progress-line.ts";
 import { checkSource, readServerConfig } from "../server/server-file.ts";
 import { withBackup } from "./inspect.ts";
 

@@ -5,9 +5,9 @@ import { type Address, parseAddress } from "../../lib/address.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { tellProblem } from "../messages.ts";
-import { jsonLine, keysText, roundedSize } from "../output.ts";
-import { ProgressLine, percentOf, runInTurns } from "../progress-line.ts";
+import { tellProblem } from "../output/messages.ts";
+import { jsonLine, keysText, roundedSize } from "../output/output.ts";
+import { ProgressLine, percentOf, runInTurns } from "../output/progress-line.ts";
 import { programVersion } from "../version.ts";
 import { withClient } from "../with-client.ts";
 import { sendThroughFile } from "./through-file.ts";
@@ -102,7 +102,7 @@ async function saveRunning(
 ): Promise<Backup> {
   let backup: Backup | undefined;
   const { saveSnapshot } = await import("../../backup/save.ts");
-  const { checkNewFile } = await import("../../env/sqlite-backup.ts");
+  const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
   // Fails at once when the file already exists, before any server is asked.
   checkNewFile(path);
   await withClient(context, call.settings, async (client) => {
@@ -119,11 +119,11 @@ async function saveFolder(
   folder: string,
   withUncommitted: boolean,
 ): Promise<Backup> {
-  const { BunDisk } = await import("../../env/bun-disk.ts");
-  const { SqliteTables } = await import("../../env/sqlite-tables.ts");
+  const { BunDisk } = await import("../../env/disk/bun-disk.ts");
+  const { SqliteTables } = await import("../../env/tables/sqlite-tables.ts");
   const { StoppedNode } = await import("../../backup/stopped-node.ts");
   const { saveStopped } = await import("../../backup/save.ts");
-  const { checkNewFile } = await import("../../env/sqlite-backup.ts");
+  const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
   checkNewFile(path);
   const note = (line: string) => context.stderr.write(`kvraft: ${line}\n`);
   const env = { disk: new BunDisk(), tables: new SqliteTables() };

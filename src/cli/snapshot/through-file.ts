@@ -1,6 +1,6 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { givenFileChunks, openGivenFile } from "../../env/read-given-file.ts";
+import { givenFileChunks, openGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Context } from "../context.ts";

@@ -16,7 +16,7 @@ import type { KvraftError } from "../../lib/error.ts";
 import type { Call, Flag, Settings } from "../context.ts";
 import { formOf, formsOf } from "../kv/field-forms.ts";
 import { rangeFlags } from "../kv/range-flags.ts";
-import { decodeArgument } from "../output.ts";
+import { decodeArgument } from "../output/output.ts";
 import { type JsonNode, parseJsonText } from "./json-text.ts";
 import { Parts, TransactionSource } from "./parts.ts";
 import { type Action, actions, type Condition, conditions } from "./statements.ts";

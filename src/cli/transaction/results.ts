@@ -4,9 +4,9 @@ import { unreachable } from "../../lib/assert.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { Context, Settings } from "../context.ts";
 import { recordFields, writeKey, writeRecord } from "../kv/record-lines.ts";
-import { LineWriter } from "../line-writer.ts";
-import { keyNotFound } from "../messages.ts";
-import { jsonField } from "../output.ts";
+import { LineWriter } from "../output/line-writer.ts";
+import { keyNotFound } from "../output/messages.ts";
+import { jsonField } from "../output/output.ts";
 import { quoteWord } from "../prompt/quoting.ts";
 
 /**

@@ -1,5 +1,5 @@
-import { Comparison } from "../../client/comparisons.ts";
-import { Operation } from "../../client/operation.ts";
+import { Comparison } from "../../client/writes/comparisons.ts";
+import { Operation } from "../../client/writes/operation.ts";
 import type { Transaction, Operation as WireOperation } from "../../kv/transaction/transaction.ts";
 import type { OperationResult, TransactionResult } from "../../kv/transaction/transaction-result.ts";
 import type { Client } from "../context.ts";

@@ -1,5 +1,5 @@
-import { lifetimeOf } from "../../client/given-lifetime.ts";
-import { operations } from "../../client/operations.ts";
+import { lifetimeOf } from "../../client/arguments/given-lifetime.ts";
+import { operations } from "../../client/writes/operations.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { noLease } from "../../kv/lease/lease-rows.ts";
 import type { Comparison, Relation } from "../../kv/transaction/comparison.ts";
@@ -18,7 +18,7 @@ import {
   rangeOf,
   wholeNumber,
 } from "../kv/range-flags.ts";
-import { decodeArgument } from "../output.ts";
+import { decodeArgument } from "../output/output.ts";
 
 /**
  * The syntax of one kind of statement in `kvraft txn`, such as `put` or `if value`. `names` are the field names of its

@@ -2,7 +2,7 @@ import type { User } from "../../client/kv-client.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Call, Client, Command } from "../context.ts";
-import { jsonLine } from "../output.ts";
+import { jsonLine } from "../output/output.ts";
 import { permissionLines } from "../role/permission-words.ts";
 import { commandWithPassword } from "./new-password.ts";
 

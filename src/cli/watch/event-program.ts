@@ -5,7 +5,7 @@ import { emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { cannotStart, notFound } from "../cannot-start.ts";
 import type { Encoding, Output } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
-import { encodeText } from "../output.ts";
+import { encodeText } from "../output/output.ts";
 import { showBytes } from "../prompt/quoting.ts";
 
 /** When the watch stops, a running --exec program gets SIGTERM, and SIGKILL after this many milliseconds. */

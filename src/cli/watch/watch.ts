@@ -8,8 +8,8 @@ import { exitStatus, Interruption } from "../exit-status.ts";
 import { untilInterrupted } from "../interruption.ts";
 import { numberFlag, rangeFlags, rangeOf, rangeOptions } from "../kv/range-flags.ts";
 import { writeField } from "../kv/record-lines.ts";
-import { LineWriter } from "../line-writer.ts";
-import { decodeArgument } from "../output.ts";
+import { LineWriter } from "../output/line-writer.ts";
+import { decodeArgument } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
 

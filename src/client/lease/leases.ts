@@ -1,14 +1,14 @@
 import { decodeLeasePage, type ListedLease, leaseKeysRead, leasesRead } from "../../kv/lease/lease-read.ts";
 import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
+import { checkTtl, type GivenLease, leaseIdOf } from "../arguments/given-lifetime.ts";
 import type { CallOptions } from "../call-options.ts";
-import { changeOf } from "../change.ts";
 import type { ClientCore } from "../client-core.ts";
-import { readRevision, transactionOf } from "../compound-writes.ts";
-import { checkTtl, type GivenLease, leaseIdOf } from "../given-lifetime.ts";
 import { hasCode } from "../kv-error.ts";
-import { RangeReads } from "../range-reads.ts";
-import { readRecords } from "../scanned-record.ts";
+import { RangeReads } from "../reads/range-reads.ts";
+import { readRecords } from "../reads/scanned-record.ts";
+import { changeOf } from "../writes/change.ts";
+import { readRevision, transactionOf } from "../writes/compound-writes.ts";
 import { renew } from "./renewals.ts";
 
 export interface LeaseOptions extends CallOptions {

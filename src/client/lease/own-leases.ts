@@ -1,6 +1,6 @@
+import { checkTtl } from "../arguments/given-lifetime.ts";
 import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import { checkTtl } from "../given-lifetime.ts";
 import { ignoreKVError, KVError } from "../kv-error.ts";
 import { Lease } from "./lease.ts";
 import { LeaseState } from "./lease-state.ts";

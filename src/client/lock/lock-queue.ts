@@ -7,13 +7,13 @@
  * with a new lease (spare-keys.ts). The key's name then still has the old lease's id.
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { isLeaseId } from "../arguments/given-lifetime.ts";
+import { keyOf } from "../arguments/given-range.ts";
 import type { CallOptions } from "../call-options.ts";
-import type { GivenBytes } from "../given-bytes.ts";
-import { isLeaseId } from "../given-lifetime.ts";
-import { keyOf } from "../given-range.ts";
 import type { KeyClient } from "../key-client.ts";
 import { hasCode } from "../kv-error.ts";
-import type { ScannedRecord } from "../scanned-record.ts";
+import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
 

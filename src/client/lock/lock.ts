@@ -1,6 +1,6 @@
 import type { Bytes } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
 import type { CallOptions, HeldLock } from "../call-options.ts";
-import type { GivenBytes } from "../given-bytes.ts";
 import type { KeyClient } from "../key-client.ts";
 import type { Lease } from "../lease/lease.ts";
 

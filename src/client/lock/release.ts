@@ -1,8 +1,8 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import type { CallOptions } from "../call-options.ts";
-import { changeOf, type SendChange } from "../change.ts";
-import { deleteOf, readRevision, transactionOf } from "../compound-writes.ts";
 import { hasCode } from "../kv-error.ts";
+import { changeOf, type SendChange } from "../writes/change.ts";
+import { deleteOf, readRevision, transactionOf } from "../writes/compound-writes.ts";
 
 /**
  * Releases a lock. Succeeds if the lock is already gone.

@@ -1,5 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import { nameOfKey } from "../key-turns.ts";
+import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
  * Each use of a lock creates and deletes a key, and many deleted keys make the lock slow. So after this many uses of one

@@ -3,12 +3,12 @@ import type { Transaction } from "../../kv/transaction/transaction.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
+import { shown } from "../arguments/given-options.ts";
+import { keyOf } from "../arguments/given-range.ts";
 import type { HeldLock } from "../call-options.ts";
-import { changeOf, type SendChange } from "../change.ts";
-import { transactionOf } from "../compound-writes.ts";
-import { shown } from "../given-options.ts";
-import { keyOf } from "../given-range.ts";
 import { hasCode, KVError } from "../kv-error.ts";
+import { changeOf, type SendChange } from "../writes/change.ts";
+import { transactionOf } from "../writes/compound-writes.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**

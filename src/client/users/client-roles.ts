@@ -1,11 +1,11 @@
 import type { KeyRange } from "../../kv/key-range.ts";
 import { type Access, accesses } from "../../kv/users/user-change.ts";
 import { concatBytes } from "../../lib/bytes.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { shown } from "../arguments/given-options.ts";
+import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
-import type { GivenBytes } from "../given-bytes.ts";
-import { shown } from "../given-options.ts";
-import { type GivenRange, isRange, keyOf, rangeOf } from "../given-range.ts";
 import { checkName } from "./given-users.ts";
 import { changeUsers, checkComplete, pickFromUsers, readUsers } from "./user-calls.ts";
 import type { Role } from "./user-list.ts";

@@ -9,8 +9,8 @@ import type { HelloReply } from "../../rpc/hello.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult, PendingCall } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
-import { replyOf } from "../call-reply.ts";
 import { passwordAttemptMs } from "../client-limits.ts";
+import { replyOf } from "../leader/call-reply.ts";
 import type { Credentials } from "./credentials.ts";
 
 const unauthenticated = statusNumber("ErrUnauthenticated");

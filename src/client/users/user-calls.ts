@@ -5,7 +5,7 @@ import { type CallOptions, timeoutOf } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import { attemptTimeoutMs, passwordAttemptMs } from "../client-limits.ts";
 import { hasCode, KVError } from "../kv-error.ts";
-import type { LeaderRequest } from "../leader-call.ts";
+import type { LeaderRequest } from "../leader/leader-call.ts";
 import { checkPassword } from "./given-users.ts";
 import { readUserList, type UserList } from "./user-list.ts";
 

@@ -1,6 +1,6 @@
-import type { ScanOptions } from "../range-reads.ts";
-import type { Scan } from "../scan.ts";
-import type { ScannedRecord } from "../scanned-record.ts";
+import type { ScanOptions } from "../reads/range-reads.ts";
+import type { Scan } from "../reads/scan.ts";
+import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { Watch } from "./open-watch.ts";
 import { WatchEvent, type WatchUpdate } from "./watch-event.ts";
 import { type FollowOptions, selectionOf, type WatchOptions } from "./watch-options.ts";

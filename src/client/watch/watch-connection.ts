@@ -6,8 +6,8 @@ import type { ClientEnd } from "../../rpc/client-end.ts";
 import { method } from "../../rpc/method.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { encodeRequestHead } from "../../rpc/request.ts";
-import { type Failure, isDenial, replyOf } from "../call-reply.ts";
 import type { ClientCore } from "../client-core.ts";
+import { type Failure, isDenial, replyOf } from "../leader/call-reply.ts";
 import { readEventPage, type UpdatePage } from "./watch-event.ts";
 
 /** At this interval, in ms, the client checks the server that runs its watches: it asks how old the server's data is. */

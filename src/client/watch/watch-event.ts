@@ -3,8 +3,8 @@ import { decodeEventPage } from "../../kv/history/watch-messages.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import { type Bytes, copyBytes, fromUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
-import { keptValue } from "../kept-value.ts";
-import { ScannedRecord } from "../scanned-record.ts";
+import { ScannedRecord } from "../reads/scanned-record.ts";
+import { keptValue } from "../writes/kept-value.ts";
 
 /** A change of a key. Several watches of one client may get the same object, so a program must not change its bytes. */
 export class WatchEvent {

@@ -2,9 +2,9 @@ import { type EventKind, eventKinds } from "../../kv/history/event-row.ts";
 import type { Selection } from "../../kv/history/watch-messages.ts";
 import type { KeyRange } from "../../kv/key-range.ts";
 import { compareBytes, concatBytes } from "../../lib/bytes.ts";
-import type { GivenBytes } from "../given-bytes.ts";
-import { shown } from "../given-options.ts";
-import { type GivenRange, keyOf, rangeOf } from "../given-range.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { shown } from "../arguments/given-options.ts";
+import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
 
 /** The options that `follow` and `watch` share. If no key or range is given, all keys are watched. */
 export interface FollowOptions extends GivenRange {

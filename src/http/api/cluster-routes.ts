@@ -1,4 +1,4 @@
-import { statusOfReply } from "../../client/cluster-status.ts";
+import { statusOfReply } from "../../client/cluster/cluster-status.ts";
 import { memberListJson } from "../../client/record-json.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { HttpError } from "../http-error.ts";

@@ -1,4 +1,4 @@
-import { replyOf } from "../../client/call-reply.ts";
+import { replyOf } from "../../client/leader/call-reply.ts";
 import { fromUtf8 } from "../../lib/bytes.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import type { Figures, HttpHost } from "../http-host.ts";

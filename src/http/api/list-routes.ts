@@ -1,4 +1,4 @@
-import { rangeOf } from "../../client/given-range.ts";
+import { rangeOf } from "../../client/arguments/given-range.ts";
 import type { KeyVersion, ScannedRecord } from "../../client/kv-client.ts";
 import { jsonField, recordJson, versionJson } from "../../client/record-json.ts";
 import { rangeOfPrefix } from "../../kv/key-range.ts";

@@ -1,5 +1,5 @@
 /** The API's path and query parameters. One table drives both their validation and their OpenAPI description. */
-import { isLeaseId } from "../../client/given-lifetime.ts";
+import { isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { suggest } from "../../config/suggest.ts";
 import { parseDuration } from "../../config/units.ts";
 import { ttlMsMax, ttlMsMin } from "../../kv/state-limits.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
-import type { Socket } from "../../env/net.ts";
+import type { Socket } from "../../env/net/net.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../http-error.ts";
 import { bufferedBytesMax, headBytesMax, progressBytesMin, receiveMsMax } from "../http-limits.ts";

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../env/clock.ts";
+import { problemOfTrust, type ReloadableTls } from "../../env/crypto/tls.ts";
 import type { Env } from "../../env/env.ts";
-import type { Acceptor, Socket } from "../../env/net.ts";
-import { problemOfTrust, type ReloadableTls } from "../../env/tls.ts";
+import type { Acceptor, Socket } from "../../env/net/net.ts";
 import type { Address } from "../../lib/address.ts";
 import { HeldBytes } from "../../rpc/held-bytes.ts";
 import { RateLimitedLog } from "../../rpc/rate-limited-log.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
-import type { Socket, SocketHandler } from "../../env/net.ts";
+import type { Socket, SocketHandler } from "../../env/net/net.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { HeldBytes, Holder } from "../../rpc/held-bytes.ts";
 import { bufferedBytesMax, lingerMsMax, progressBytesMin, sendMsMax } from "../http-limits.ts";

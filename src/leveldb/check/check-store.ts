@@ -2,8 +2,8 @@
  * Verifies a closed store without changing it. Reads MANIFEST and every row of every file, and checks that a lookup would
  * find each key. Unlike `LevelDB.open`, it continues after damage and reports all of it.
  */
-import type { Disk } from "../../env/disk.ts";
-import type { Tables } from "../../env/tables.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import type { Tables } from "../../env/tables/tables.ts";
 import { compareBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { type Finding, type Progress, problemOf } from "../../lib/examination.ts";

@@ -1,4 +1,4 @@
-import type { Table as TableBlocks, Tables } from "../../env/tables.ts";
+import type { Table as TableBlocks, Tables } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, emptyBytes, equalBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";

@@ -1,4 +1,4 @@
-import type { MemoryFor } from "../../env/tables.ts";
+import type { MemoryFor } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { hashKey } from "../key-hash.ts";

@@ -1,4 +1,4 @@
-import type { Disk } from "../../env/disk.ts";
+import type { Disk } from "../../env/disk/disk.ts";
 import { codeOf } from "../../env/error-code.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";

@@ -9,8 +9,8 @@
  * A repair only renames old files, and never changes or removes them. An unfinished repair can therefore be undone from
  * the file names alone.
  */
-import type { Disk } from "../../env/disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import { emptyBytes, toUtf8 } from "../../lib/bytes.ts";
 import { isRunName, manifestName, manifestPath } from "../folder-names.ts";
 import { type Manifest, writeManifest } from "../manifest.ts";

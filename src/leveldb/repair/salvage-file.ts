@@ -1,5 +1,5 @@
 /** Reads the rows of a damaged file. It needs no index and no footer, because each block has its own checksum. */
-import type { FoundBlock } from "../../env/tables.ts";
+import type { FoundBlock } from "../../env/tables/tables.ts";
 import { type Bytes, compareBytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";

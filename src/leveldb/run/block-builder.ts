@@ -1,4 +1,4 @@
-import { blockBytesIn } from "../../env/tables.ts";
+import { blockBytesIn } from "../../env/tables/tables.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { checksumBytes, offsetBytes, rowsTrailerBytes, writeU32 } from "./block.ts";

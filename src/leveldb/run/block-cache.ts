@@ -1,4 +1,4 @@
-import { pageBlockBytes, pageBytes } from "../../env/tables.ts";
+import { pageBlockBytes, pageBytes } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { RowBlock } from "./block.ts";
 

@@ -1,4 +1,4 @@
-import type { MemoryFor, Table } from "../../env/tables.ts";
+import type { MemoryFor, Table } from "../../env/tables/tables.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
 /** Maximum number of blocks in one read-ahead. Reading them together is about three times faster than one by one. */

@@ -13,7 +13,7 @@
  *
  *     07 02 02 00 6B 61 01 03  07 02 02 01 62 01 03  01  02 00 00 00  0E 00 00 00  00 00 00 00
  */
-import { compress, decompress } from "../../env/zstd.ts";
+import { compress, decompress } from "../../env/tables/zstd.ts";
 import { type Bytes, copyRange } from "../../lib/bytes.ts";
 import { ByteReader, type ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { checksumBytes, offsetBytes, RowBlock, rowsTrailerBytes, writeU32 } from "./block.ts";

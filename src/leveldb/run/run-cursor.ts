@@ -1,4 +1,4 @@
-import type { MemoryFor } from "../../env/tables.ts";
+import type { MemoryFor } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";

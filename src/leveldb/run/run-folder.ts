@@ -1,5 +1,5 @@
-import type { Disk, DiskLock } from "../../env/disk.ts";
-import type { Tables } from "../../env/tables.ts";
+import type { Disk, DiskLock } from "../../env/disk/disk.ts";
+import type { Tables } from "../../env/tables/tables.ts";
 import type { Workers } from "../../env/workers.ts";
 import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";

@@ -1,4 +1,4 @@
-import type { MemoryFor } from "../../env/tables.ts";
+import type { MemoryFor } from "../../env/tables/tables.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import type { RunPart, TableFile } from "../manifest.ts";
 import { type RowBlock, RowPointer } from "./block.ts";

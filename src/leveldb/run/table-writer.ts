@@ -1,4 +1,4 @@
-import type { TableBuilder } from "../../env/tables.ts";
+import type { TableBuilder } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";

@@ -1,4 +1,4 @@
-import { pageBytes, type Table as TableBlocks, type Tables } from "../../env/tables.ts";
+import { pageBytes, type Table as TableBlocks, type Tables } from "../../env/tables/tables.ts";
 import { assert } from "../../lib/assert.ts";
 import {
   type Bytes,

@@ -9,8 +9,8 @@
  * The number of a boot is its place in the file, so one read of 12 bytes finds it in a list of any length. Even with a
  * restart every second, the file grows by only 1 MiB a day. Example: the second boot is in bytes 28 to 39.
  */
-import type { Disk, DiskFile } from "../../env/disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
+import type { Disk, DiskFile } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import { type Bytes, equalBytes, toHex } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteWriter, readU32 } from "../../lib/codec.ts";

@@ -16,8 +16,8 @@
  * the last batch that was durable when the slot was written. While the node works, this number is at most a tenth of a
  * second old. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
  */
-import type { Disk, DiskFile } from "../../env/disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
+import type { Disk, DiskFile } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, readU32 } from "../../lib/codec.ts";

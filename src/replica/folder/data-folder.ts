@@ -1,7 +1,7 @@
 import type { ServerConfig } from "../../config/config.ts";
-import type { Disk } from "../../env/disk.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import type { Env } from "../../env/env.ts";
-import { replaceFile } from "../../env/replace-file.ts";
 import { levelCommand } from "../../kv/command.ts";
 import { checkLevel, supportedLevel } from "../../kv/level.ts";
 import { manifestPath } from "../../leveldb/folder-names.ts";

@@ -19,8 +19,8 @@
  *     4B 56 49 44  05  06  01  00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00  04 00 00
  *     01  04 61 31 62 32  07 61 3A 31 20 62 3A 31  01 00  crc
  */
-import type { Disk } from "../../env/disk.ts";
-import { replaceFile } from "../../env/replace-file.ts";
+import type { Disk } from "../../env/disk/disk.ts";
+import { replaceFile } from "../../env/disk/replace-file.ts";
 import { crc32 } from "../../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";

@@ -1,6 +1,6 @@
 import { type ListedServer, peerAddressOf } from "../../config/config.ts";
 import type { Clock } from "../../env/clock.ts";
-import type { Net } from "../../env/net.ts";
+import type { Net } from "../../env/net/net.ts";
 import { type Address, formatAddress, parseAddress, parseFindableAddress } from "../../lib/address.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { AddressBook } from "./address-book.ts";

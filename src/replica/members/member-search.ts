@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { Net } from "../../env/net.ts";
+import type { Net } from "../../env/net/net.ts";
 import { type Address, formatAddress } from "../../lib/address.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";

@@ -1,5 +1,5 @@
 import type { Clock } from "../../env/clock.ts";
-import type { Net } from "../../env/net.ts";
+import type { Net } from "../../env/net/net.ts";
 import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
 import { assert } from "../../lib/assert.ts";
 import type { ByteWriter } from "../../lib/codec.ts";

@@ -1,4 +1,4 @@
-import { HmacKey } from "../../env/hmac-key.ts";
+import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { looksLikeKey } from "../../lib/secret-text.ts";

@@ -1,4 +1,4 @@
-import type { Certificate } from "../../env/tls.ts";
+import type { Certificate } from "../../env/crypto/tls.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { Profile } from "../../replica/members/profile.ts";
 import { printable } from "../../rpc/printable.ts";

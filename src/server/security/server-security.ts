@@ -1,10 +1,10 @@
 import type { LogLevel, SecurityConfig, ServerConfig } from "../../config/config.ts";
 import type { Timer } from "../../env/clock.ts";
+import type { Certificate } from "../../env/crypto/tls.ts";
+import { problemOfTrust } from "../../env/crypto/tls.ts";
+import { TlsFiles } from "../../env/crypto/tls-files.ts";
+import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
-import { readGivenFile } from "../../env/read-given-file.ts";
-import type { Certificate } from "../../env/tls.ts";
-import { problemOfTrust } from "../../env/tls.ts";
-import { TlsFiles } from "../../env/tls-files.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Member } from "../../replica/members/members.ts";
 import type { Profile } from "../../replica/members/profile.ts";

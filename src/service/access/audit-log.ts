@@ -1,5 +1,5 @@
-import type { Append } from "../../env/appended-file.ts";
 import type { Clock } from "../../env/clock.ts";
+import type { Append } from "../../env/disk/appended-file.ts";
 import type { UsersListener } from "../../kv/state.ts";
 import { boundBytesMax } from "../../kv/state-limits.ts";
 import type { Users } from "../../kv/users/user-table.ts";

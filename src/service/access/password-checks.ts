@@ -1,6 +1,6 @@
 import type { Clock } from "../../env/clock.ts";
-import { HmacKey } from "../../env/hmac-key.ts";
-import type { Passwords } from "../../env/passwords.ts";
+import { HmacKey } from "../../env/crypto/hmac-key.ts";
+import type { Passwords } from "../../env/crypto/passwords.ts";
 import type { User } from "../../kv/users/user-rows.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";

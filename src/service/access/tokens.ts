@@ -4,7 +4,7 @@
  *     token  := base64url of (claims, HMAC-SHA-256 of the claims)           64 characters
  *     claims := principal u32, userGeneration u32, expiresMs u53
  */
-import { HmacKey } from "../../env/hmac-key.ts";
+import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Login } from "../../kv/users/login.ts";
 import type { SigningKey } from "../../kv/users/user-rows.ts";
 import { ByteReader, ByteWriter } from "../../lib/codec.ts";

@@ -10,7 +10,7 @@ export const canary: Canary = {
       to: "this.#env.clock.wallMs()",
     },
     {
-      file: "src/client/write-queue.ts",
+      file: "src/client/writes/write-queue.ts",
       from: "    const leaderTime = this.#leaderTime;\n",
       to: "    const leaderTime = this.#leaderTime === undefined ? undefined : undefined;\n",
     },

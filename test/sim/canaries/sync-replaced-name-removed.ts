@@ -4,7 +4,7 @@ export const canary: Canary = {
   fault: "The rename of MANIFEST or identity is not made durable.",
   edits: [
     {
-      file: "src/env/replace-file.ts",
+      file: "src/env/disk/replace-file.ts",
       from: `  disk.syncFolder(folder);
 `,
       to: "",

@@ -9,7 +9,7 @@ export const canary: Canary = {
       to: ") return 1;",
     },
     {
-      file: "src/client/write-queue.ts",
+      file: "src/client/writes/write-queue.ts",
       from: " && session?.bornMs !== 0;",
       to: ";",
     },

@@ -1,10 +1,10 @@
-// The rules of `Socket` in src/env/net.ts, for the sockets of Node.js. These tests run only there.
+// The rules of `Socket` in src/env/net/net.ts, for the sockets of Node.js. These tests run only there.
 import { expect, test } from "bun:test";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket as RawSocket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { realClientEnv } from "../../../../src/env/client-env.ts";
-import type { Socket, SocketHandler } from "../../../../src/env/net.ts";
+import type { Socket, SocketHandler } from "../../../../src/env/net/net.ts";
 
 function connect(port: number, handler: SocketHandler): Promise<Socket> {
   return new Promise((resolve, reject) => {

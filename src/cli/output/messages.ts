@@ -1,0 +1,48 @@
+/**
+ * Errors and notes on stderr. With -o json, each of them is one line with one of these objects:
+ *
+ *     {"error":{"code":"Deadline","message":"Cannot get: ...","outcome":"not-done"}}
+ *     {"note":"this answer is at most 40 ms old"}
+ *
+ * Only the error of a request has an `outcome`.
+ */
+import { fromUtf8 } from "../../lib/bytes.ts";
+import { UsageError } from "../args.ts";
+import type { Context, Output, Settings } from "../context.ts";
+import { codeOf, describeError, exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
+import { jsonLine } from "./output.ts";
+
+type WithStderr = Pick<Context, "stderr">;
+
+/** With -o json, wraps `stderr` so that each write becomes a line `{"note":...}`. Otherwise returns `stderr` itself. */
+export function stderrFor(format: Settings["format"], stderr: Output): Output {
+  if (format === "plain") return stderr;
+  return {
+    ...stderr,
+    plain: stderr,
+    write: (data) => stderr.write(jsonLine({ note: bare(typeof data === "string" ? data : fromUtf8(data)) })),
+  };
+}
+
+/** Prints an error to stderr, with `more` appended to its message. */
+export function tellError(context: WithStderr, error: unknown, more = ""): void {
+  const isBrief = error instanceof UsageError && context.stderr.plain !== undefined;
+  const code = codeOf(error) ?? (error instanceof Interruption ? "Interrupted" : "Bug");
+  tellProblem(context, code, (isBrief ? error.problem : describeError(error)) + more, failedOutcomeOf(error));
+}
+
+/** Prints a problem such as "key not found" to stderr. `code` and `outcome` are printed only with -o json. */
+export function tellProblem({ stderr }: WithStderr, code: string, text: string, outcome?: string): void {
+  if (stderr.plain === undefined) stderr.write(`${text}\n`);
+  else stderr.plain.write(jsonLine({ error: { code, message: bare(text), outcome } }));
+}
+
+/** Reports a missing key, and returns the exit status for it. */
+export function keyNotFound(context: WithStderr, shownKey?: string): number {
+  tellProblem(context, "ErrNoKey", shownKey === undefined ? "key not found" : `key not found: ${shownKey}`);
+  return exitStatus.negative;
+}
+
+function bare(text: string): string {
+  return text.replaceAll(/^kvraft: /gm, "").trim();
+}

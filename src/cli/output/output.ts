@@ -1,0 +1,97 @@
+import { formatSize } from "../../config/units.ts";
+import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { bytesOfArgument } from "../argument-bytes.ts";
+import type { Context, Encoding, Settings } from "../context.ts";
+
+/**
+ * Decodes a key or a value from an argument. Throws a KvraftError (USAGE) when its hexadecimal or base64 digits are wrong.
+ * Also throws when the argument is not valid UTF-8 and the system does not provide its original bytes.
+ */
+export function decodeArgument(text: string, encoding: Encoding, what: string): Bytes {
+  if (encoding === "bytes") return plainBytes(text, what);
+  const bytes = encoding === "hex" ? fromHex(text) : fromBase64(text);
+  if (bytes !== undefined) return bytes;
+  const shown = JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+  const digits = encoding === "hex" ? "two hexadecimal digits for each byte" : "base64 digits, padded with =";
+  throw new KvraftError("USAGE", `Cannot read the ${what} ${shown} with --${encoding}: wanted ${digits}`);
+}
+
+function plainBytes(text: string, what: string): Bytes {
+  const bytes = bytesOfArgument(text);
+  if (bytes !== undefined) return bytes;
+  throw new KvraftError(
+    "USAGE",
+    `Cannot read the ${what}: it is not valid UTF-8 text, and this system does not show kvraft its exact bytes; ` +
+      `write the ${what} in digits with --hex or --base64` +
+      (what === "value" ? ", or send it to stdin" : ""),
+  );
+}
+
+/** Decodes a value read from a file or stdin. With --hex or --base64, white space is ignored. */
+export function decodeContent(content: Bytes, encoding: Encoding, what: string): Bytes {
+  return encoding === "bytes"
+    ? content
+    : decodeArgument(fromUtf8(content).replaceAll(/\s/g, ""), encoding, what);
+}
+
+/** Returns a key or a value as it is printed: as its bytes, or as hexadecimal or base64 digits. */
+export function encodeOutput(bytes: Bytes, encoding: Encoding): string | Bytes {
+  return encoding === "bytes" ? bytes : encodeText(bytes, encoding);
+}
+
+export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
+  return encoding === "hex" ? toHex(bytes) : toBase64(bytes);
+}
+
+export { jsonField } from "../../client/record-json.ts";
+
+/** Characters that JSON allows in a string, but that control a terminal or the direction of its text. */
+const terminalControls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
+
+/** Returns the object as one line of JSON, without any character that could control a terminal. */
+export function jsonLine(object: unknown): string {
+  const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+  return `${JSON.stringify(object).replace(terminalControls, escaped)}\n`;
+}
+
+/**
+ * Confirms a successful write by printing `text`, such as "OK". With `-o json`, prints `fields` instead. Prints nothing in a
+ * script that is piped into `repl` or `dev`.
+ */
+export function printDone(
+  { stdout, prompt }: Context,
+  { format }: Settings,
+  text: string,
+  fields: Record<string, unknown>,
+): void {
+  if (prompt?.isForPeople === false) return;
+  stdout.write(format === "json" ? jsonLine(fields) : `${text}\n`);
+}
+
+function toBase64(bytes: Bytes): string {
+  return bytes.toBase64();
+}
+
+/** Decodes base64, or returns undefined when it is invalid. White space is refused, so that a key has only one spelling. */
+function fromBase64(text: string): Bytes | undefined {
+  if (/\s/.test(text)) return undefined;
+  try {
+    return Uint8Array.fromBase64(text, { lastChunkHandling: "strict" });
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns a text like "1 key" or "5 keys". */
+export function keysText(count: number): string {
+  return count === 1 ? "1 key" : `${count} keys`;
+}
+
+/** Formats a number of bytes for people, like 1.5MiB, with one digit after the point. */
+export function roundedSize(bytes: number): string {
+  for (const unit of [1024 ** 3, 1024 ** 2, 1024]) {
+    if (bytes >= unit) return `${(bytes / unit).toFixed(1)}${formatSize(unit).slice(1)}`;
+  }
+  return formatSize(bytes);
+}

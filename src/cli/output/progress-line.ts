@@ -1,0 +1,61 @@
+import type { Progress } from "../../lib/examination.ts";
+import type { Output } from "../context.ts";
+
+/** The shortest time between two updates of the progress line. */
+const redrawMs = 100;
+/** `runInTurns` yields to the event loop after about this many milliseconds of work. */
+const turnMs = 50;
+
+/**
+ * A line that shows the progress of a long task. Each update replaces the text of the line. Nothing is written when the
+ * output is not a terminal, or when the terminal does not support control sequences.
+ */
+export class ProgressLine {
+  readonly #output: Output;
+  #isShown = false;
+  #nextMs = 0;
+
+  constructor(output: Output) {
+    this.#output = output.plain ?? output;
+  }
+
+  /** Redraws the progress line with the result of `text()`. Does nothing within `redrawMs` of the previous redraw. */
+  show(text: () => string): void {
+    const nowMs = performance.now();
+    const { isTerminal, isDumb } = this.#output;
+    if (!isTerminal || isDumb || nowMs < this.#nextMs) return;
+    this.#nextMs = nowMs + redrawMs;
+    this.#isShown = true;
+    this.#output.write(`\r\x1b[K${text()}`);
+  }
+
+  /** Erases the line, so that the next output starts at the left. */
+  clear(): void {
+    if (this.#isShown) this.#output.write("\r\x1b[K");
+    this.#isShown = false;
+  }
+}
+
+/**
+ * Runs a generator to its end and returns its result. The generator yields its progress. About every `turnMs`
+ * milliseconds, this function passes the latest progress to `show`. Then it lets the event loop run, so that the
+ * process can react to a signal.
+ */
+export async function runInTurns<T, P extends Progress>(
+  steps: Generator<P, T>,
+  show: (progress: P) => void,
+): Promise<T> {
+  let turnEndsMs = 0;
+  for (let step = steps.next(); ; step = steps.next()) {
+    if (step.done) return step.value;
+    if (performance.now() < turnEndsMs) continue;
+    show(step.value);
+    await new Promise((resume) => setImmediate(resume));
+    turnEndsMs = performance.now() + turnMs;
+  }
+}
+
+/** Returns a text like "41%". */
+export function percentOf({ done, total }: Progress): string {
+  return `${total === 0 ? 100 : Math.floor((100 * done) / total)}%`;
+}

@@ -1,0 +1,129 @@
+import type { NodeStatus } from "../../client/kv-client.ts";
+import { toUtf8 } from "../../lib/bytes.ts";
+import type { Call, Client, Command, Context } from "../context.ts";
+import { exitStatus } from "../exit-status.ts";
+import { untilStopped } from "../interruption.ts";
+import { type Column, narrowTable } from "../output/narrow-table.ts";
+import { jsonLine, roundedSize } from "../output/output.ts";
+import { withClient } from "../with-client.ts";
+import { counterTable } from "./counter-table.ts";
+
+const watchEveryMs = 1000;
+const clearScreen = "\x1b[H\x1b[J";
+
+export const statusCommand: Command = {
+  name: "status",
+  summary: "Show the state of each server",
+  usage: "",
+  argumentsMin: 0,
+  argumentsMax: 0,
+  flags: [
+    { name: "watch", summary: "show the state each second, until Ctrl-C" },
+    { name: "debug", summary: "show how well each server batches its work" },
+  ],
+  details: [
+    "Prints a table with a row for each server, then their problems, and what the columns mean. An unknown value is",
+    "shown as -. NAME appears when a server has a name, and LEVEL during an upgrade. The roles:",
+    "",
+    "  leader       orders all writes",
+    "  follower     copies the log of the leader",
+    "  candidate    asks for votes; a pre-candidate first asks whether it could win",
+    "  waiting      is in no cluster yet",
+    "  unreachable  does not answer; the reason is below the table",
+    "",
+    "Scripts should use -o json. It also has revisions, the bounds of each log, and the leader's view of each follower.",
+    "",
+    "Exit status:",
+    "  0  a leader is reachable",
+    "  1  other servers are reachable, but no leader",
+    "  3  no server is reachable",
+  ].join("\n"),
+  examples: ["kvraft status", "kvraft status --watch", "kvraft status -o json"],
+  run: (context, call) =>
+    withClient(context, call.settings, async (client) => {
+      if (call.flags.has("watch")) return watchStatus(context, client, call);
+      const nodes = await client.status();
+      context.stdout.write(textOf(nodes, call));
+      return statusOf(nodes);
+    }),
+};
+
+function textOf(nodes: readonly NodeStatus[], call: Call): string {
+  if (call.settings.format === "json") return jsonLine({ leader: leaderOf(nodes)?.address ?? null, nodes });
+  return call.flags.has("debug") ? counterTable(nodes) : statusTable(nodes);
+}
+
+/** Prints the status again and again, until Ctrl-C or until the reader closes stdout. */
+async function watchStatus(context: Context, client: Client, call: Call): Promise<number> {
+  const { stdout } = context;
+  const start = stdout.isTerminal && !stdout.isDumb ? clearScreen : "\n";
+  await untilStopped(context, async (signal) => {
+    for (;;) {
+      const text = textOf(await client.status(), call);
+      const heading = call.settings.format === "json" ? "" : `${start}${new Date().toISOString()}\n`;
+      if (!(await stdout.send(toUtf8(heading + text)))) return;
+      const { setTimeout: sleep } = await import("node:timers/promises");
+      await sleep(watchEveryMs, undefined, { signal });
+    }
+  });
+  return exitStatus.done;
+}
+
+/**
+ * Returns the leader, or undefined when there is none. After an election, two nodes may both report that they lead. The
+ * node with the higher term is the leader.
+ */
+export function leaderOf(nodes: readonly NodeStatus[]): NodeStatus | undefined {
+  return nodes
+    .filter((node) => node.reachable && node.role === "leader")
+    .toSorted((a, b) => (b.term ?? 0) - (a.term ?? 0))[0];
+}
+
+function statusOf(nodes: readonly NodeStatus[]): number {
+  if (leaderOf(nodes) !== undefined) return exitStatus.done;
+  return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
+}
+
+/** Formats the table of `kvraft status`. The column explanations name no roles, so that `grep leader` skips them. */
+export function statusTable(nodes: readonly NodeStatus[]): string {
+  const followers = leaderOf(nodes)?.followers ?? [];
+  // Finds a node in the leader's list of followers. That list has the name and the lag even of an unreachable node.
+  const atLeader = ({ nodeId, address }: NodeStatus) =>
+    followers.find((each) => (nodeId === undefined ? each.address === address : each.nodeId === nodeId));
+  const isUpgrade = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);
+  const columns: Column<NodeStatus>[] = [
+    { title: "ADDRESS", isLong: true, cell: ({ address }) => address },
+    { title: "ROLE", cell: ({ reachable, role }) => (reachable ? role : "unreachable") },
+    { title: "TERM", meaning: "the number of the last election", cell: ({ term }) => term },
+    { title: "COMMIT", meaning: "the last log entry that a majority has", cell: ({ commit }) => commit },
+    {
+      title: "APPLIED",
+      meaning: "the last entry that the server has carried out",
+      cell: ({ applied }) => applied,
+    },
+    { title: "LAG", meaning: "how many entries it lacks", cell: (node) => atLeader(node)?.lag },
+    {
+      title: "LOG",
+      meaning: "the size of its log",
+      cell: ({ logBytes }) => logBytes && roundedSize(logBytes),
+    },
+    {
+      title: "LEVEL",
+      meaning: "the feature level in use, and the highest one that it supports",
+      isOptional: true,
+      cell: ({ level, supportedLevel = "-" }) =>
+        isUpgrade && level ? `${level}/${supportedLevel}` : undefined,
+    },
+    { title: "NAME", isOptional: true, isLong: true, cell: (node) => node.name ?? atLeader(node)?.name },
+  ];
+  return narrowTable(columns, nodes, nodes.flatMap(problemsOf));
+}
+
+/** Returns a sentence for each problem of a server. Each sentence has the address of the server. */
+export function problemsOf(node: NodeStatus): string[] {
+  const { address, error = "no answer" } = node;
+  if (!node.reachable) return [error.includes(address) ? error : `${address}: ${error}`];
+  const problems =
+    node.role === "waiting" ? ["is in no cluster yet; a new cluster needs all of its servers"] : [];
+  return [...problems, ...(node.problems ?? [])].map((problem) => `${address}: ${problem}`);
+}

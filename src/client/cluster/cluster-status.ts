@@ -1,0 +1,52 @@
+import { formatAddress } from "../../lib/address.ts";
+import { fromUtf8 } from "../../lib/bytes.ts";
+import type { ByteWriter } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+import type { ClientEnd } from "../../rpc/client-end.ts";
+import { method } from "../../rpc/method.ts";
+import type { CallResult } from "../../rpc/pending-calls.ts";
+import { printable } from "../../rpc/printable.ts";
+import { encodeRequestHead } from "../../rpc/request.ts";
+import { KVError } from "../kv-error.ts";
+import { isDenial, replyOf } from "../leader/call-reply.ts";
+import type { LeaderSearch } from "../leader/leader-search.ts";
+import { displacedOf, type NodeStatus, nodeStatusOf, withoutKnown } from "./node-status.ts";
+
+/** Asks every known server for its status. `timeoutMs` is the time limit of each request. */
+export async function statusOfAll(search: LeaderSearch, timeoutMs: number): Promise<NodeStatus[]> {
+  const { ends } = search;
+  const denials: KVError[] = [];
+  const nodes = await Promise.all(ends.map((end) => statusOf(end, timeoutMs, denials)));
+  for (const end of ends) search.heard(end);
+  const others = search.ends.filter((end) => !ends.includes(end));
+  const more = await Promise.all(others.map((end) => statusOf(end, timeoutMs, denials)));
+  const all = [...nodes, ...withoutKnown(more, nodes)];
+  // A server that is behind may not know a new user yet, and may wrongly deny access. So throw only if more servers denied
+  // access than returned a status.
+  if (denials.length > all.filter(({ reachable }) => reachable).length) throw denials[0];
+  return [...all, ...displacedOf(all)];
+}
+
+async function statusOf(end: ClientEnd, timeoutMs: number, denials: KVError[]): Promise<NodeStatus> {
+  const address = formatAddress(end.address);
+  const encode = (body: ByteWriter) => encodeRequestHead(body, timeoutMs);
+  return statusOfReply(address, await end.call(method.status, encode, timeoutMs), denials);
+}
+
+/**
+ * Decodes a node's reply to a status request. If the request failed, the result has `reachable: false`. If the cause was a
+ * missing login or permission, also appends an error to `denials`.
+ */
+export function statusOfReply(address: string, result: CallResult, denials: KVError[] = []): NodeStatus {
+  const reply = replyOf(result, { read: (payload) => fromUtf8(payload.bytes()) });
+  if (reply.kind === "failure" && isDenial(reply))
+    denials.push(new KVError("refused", reply.code, reply.text));
+  if (reply.kind === "failure") return { address, reachable: false, error: reply.text };
+  try {
+    return nodeStatusOf(address, reply.status === "OK" ? reply.payload : "{}");
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const text = `The status of the node cannot be read: ${printable(messageOf(error))}`;
+    return { address, reachable: false, error: text };
+  }
+}

@@ -1,0 +1,70 @@
+import type { Clock } from "../../env/clock.ts";
+import type { ClientEnd } from "../../rpc/client-end.ts";
+import { abortable } from "../call-options.ts";
+import { KVError } from "../kv-error.ts";
+import {
+  LeaderCall,
+  type LeaderCallContext,
+  type LeaderRequest,
+  type ResultReceiver,
+} from "./leader-call.ts";
+import type { LeaderSearch } from "./leader-search.ts";
+
+export interface LeaderCallsOptions {
+  readonly clock: Clock;
+  readonly search: LeaderSearch;
+  /** The default time limit of a request, in ms. */
+  readonly timeoutMs: number;
+}
+
+/** Sends reads and other safely repeatable requests to the leader, in no fixed order. Writes use `WriteQueue` instead. */
+export class LeaderCalls {
+  readonly #options: LeaderCallsOptions;
+  /** Calls that pause before their next attempt. */
+  readonly #waiting = new Set<{ wake(): void }>();
+  #isClosed = false;
+
+  readonly #context: LeaderCallContext;
+
+  constructor(options: LeaderCallsOptions) {
+    this.#options = options;
+    const { clock, search } = options;
+    this.#context = { clock, search, waiting: this.#waiting, isClosed: () => this.#isClosed };
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Fails the calls that are waiting to retry. Calls in flight fail when their connection is closed. */
+  close(): void {
+    this.#isClosed = true;
+    for (const call of [...this.#waiting]) call.wake();
+  }
+
+  /**
+   * Retries a request until the leader answers or `limitMs` has passed. Resolves with the answer and the connection on which
+   * it arrived, or rejects with a KVError. It also rejects if a key is missing. To read a key, use `start` instead.
+   */
+  call<T>(
+    request: LeaderRequest<T>,
+    limitMs = this.#options.timeoutMs,
+    signal?: AbortSignal,
+  ): Promise<{ payload: T; end: ClientEnd }> {
+    const { name } = request;
+    return abortable(signal, name, (resolve, failed) => {
+      const found = (payload: T, end: ClientEnd) => resolve({ payload, end });
+      const text = `Cannot ${name}: the server answers that there is no such key`;
+      const missing = () => failed(new KVError("refused", "ErrNoKey", text));
+      const call = this.start(request, limitMs, { found, missing, failed });
+      return () => call.abort();
+    });
+  }
+
+  /** Does the same as `call`, but passes the result to `receiver` instead of returning a promise. */
+  start<T>(request: LeaderRequest<T>, limitMs: number, receiver: ResultReceiver<T>): LeaderCall<T> {
+    const call = new LeaderCall(this.#context, request, limitMs, receiver);
+    call.begin();
+    return call;
+  }
+}

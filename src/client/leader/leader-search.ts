@@ -1,0 +1,343 @@
+import { type Address, formatAddress, parseAddress } from "../../lib/address.ts";
+import type { ClientEnd } from "../../rpc/client-end.ts";
+import { lastMomentMs } from "../client-limits.ts";
+import type { Failure } from "./call-reply.ts";
+import { reportFailures } from "./failure-report.ts";
+
+/**
+ * The initial and maximum backoff between attempts to find the leader, in ms. The maximum is short so that the client
+ * notices a newly elected leader quickly.
+ */
+const backOffMinMs = 10;
+const backOffMaxMs = 100;
+/**
+ * The client pauses between attempts to find the leader. With many servers, the pauses would make the search slow. So with
+ * more than `fewEnds` servers, the client multiplies each pause by `fewEnds / (number of servers)`.
+ */
+const fewEnds = 3;
+/**
+ * During an election, the members reply, but none is the leader. The client asks each member up to this many times. If it
+ * still finds no leader, its member list may be outdated. It then also asks the known servers that are not on that list.
+ */
+const memberRoundsMax = 4;
+
+/**
+ * A client that cannot reach the leader sends its requests through another member. Each time it has received this many
+ * answers that way, it tries to connect to the leader directly again.
+ */
+const detourAnswersPerDial = 64;
+/**
+ * A server may refuse a request and yet name itself as the leader, for example right after its election. After this many
+ * such refusals in a row, the client assumes that the server no longer leads, and tries another one.
+ */
+const selfNamedMax = 5;
+
+export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "code"> & {
+  readonly text?: string;
+};
+
+/**
+ * Chooses the server for the next attempt, and the pause before it. The search asks the last known leader first. After
+ * a failure, it asks the server that the reply names as the leader, or the next server in its list.
+ *
+ * The list has the cluster's members first, as reported by the servers, followed by configured servers that are not
+ * members. Non-members are tried only if no member answers, or if several passes over the members find no leader.
+ *
+ * When the client cannot reach the leader, it sends its requests to a member that can reach the leader. That member
+ * passes them on. This is called a detour.
+ */
+export class LeaderSearch {
+  /** The client option `failFast`: give up instead of retrying if no server is listening. See `takeClosedPorts`. */
+  failsFast = false;
+  /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
+  readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
+  /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
+  readonly #configured: readonly ClientEnd[];
+  readonly #dial: (address: Address) => ClientEnd;
+  readonly #attemptMs: number;
+  /** If true, the client follows no redirects. It uses only the configured servers, which forward requests to the leader. */
+  readonly isPinned: boolean;
+  /**
+   * The known servers, in the order in which the client tries them. The cluster's members come first. Other servers follow,
+   * for example a configured address that is not in the list of members.
+   */
+  #ends: ClientEnd[];
+  /**
+   * How many servers at the beginning of `#ends` are members. Until a server has sent the list of members, all servers
+   * count as members.
+   */
+  #memberCount: number;
+  #memberNames: string;
+  /** When the present list of members arrived, in monotonic ms. */
+  #membersAtMs = 0;
+  #at: number;
+  /** Whether any member has replied, even with a refusal, during the current pass through the list of servers. */
+  #hasHeardMember = false;
+  /** The last member list from each server. The client keeps it to avoid processing an unchanged list again. */
+  readonly #toldMembers = new WeakMap<ClientEnd, string>();
+  /**
+   * The server that redirected the client to the leader. If the client cannot reach the leader directly, it goes back to
+   * that server, which then forwards the requests.
+   */
+  #leaderNamedBy: ClientEnd | undefined;
+  /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
+  #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
+  /**
+   * If the client cannot reach the leader, another member forwards its requests. This field counts the answers that arrive
+   * this way. After every `detourAnswersPerDial` answers, the client tries to connect to the leader again.
+   */
+  #detourAnswers = 0;
+  /** How many times in a row a server has named itself as the leader in a redirect. Counted to stop an endless loop. */
+  #selfNamed = 0;
+  /** Whether the last attempt got no reply in time. */
+  #wasLate = false;
+  /** How many attempts in a row have failed. */
+  #failures = 0;
+  /** When the backoff ends, on the monotonic clock. All failed calls wait until this time before they retry. */
+  #notBeforeMs = 0;
+
+  /**
+   * `ends` are the connections to the configured servers. When the search learns of another server, it calls `dial` to get a
+   * connection. `attemptMs` is how long the client usually waits for one server's reply.
+   */
+  constructor(
+    ends: readonly ClientEnd[],
+    attemptMs: number,
+    dial: (address: Address) => ClientEnd,
+    isPinned = false,
+  ) {
+    this.isPinned = isPinned;
+    this.#configured = [...ends];
+    this.#ends = [...ends];
+    this.#memberCount = ends.length;
+    this.#memberNames = "";
+    this.#at = 0;
+    this.#attemptMs = attemptMs;
+    this.#dial = dial;
+    for (const end of ends) this.#watch(end);
+  }
+
+  /** All known servers: the configured ones in their original order, followed by those discovered later. */
+  get ends(): readonly ClientEnd[] {
+    return [...this.#configured, ...this.#ends.filter((end) => !this.#configured.includes(end))];
+  }
+
+  get current(): ClientEnd {
+    return this.#ends[this.#at]!;
+  }
+
+  /**
+   * True if the client wants the current server to forward its requests to the leader. This happens when the client cannot
+   * reach the leader, or may use only its configured servers (`isPinned`).
+   */
+  get isDetour(): boolean {
+    return this.isPinned || this.#detour?.via === this.current;
+  }
+
+  /** Returns the connection (ClientEnd) for this address. Makes a new connection if the address is not known. */
+  endOf(address: Address): ClientEnd {
+    return this.#ends[this.#placeOf(address)]!;
+  }
+
+  /**
+   * Stores the addresses of the cluster's members. The search for the leader tries them first.
+   * Also keeps the server in use and the servers from the client's options. Disconnects from all others, and forgets them.
+   */
+  learn(addresses: readonly Address[]): void {
+    const names = [...new Set(addresses.map(formatAddress))].join(" ");
+    if (this.isPinned || addresses.length === 0 || names === this.#memberNames) return;
+    const { current } = this;
+    // Two members may have the same address, and so the same connection. The list contains each connection once.
+    const members = [...new Set(addresses.map((address) => this.endOf(address)))];
+    const others = this.#ends.filter((end) => !members.includes(end));
+    const kept = others.filter((end) => end === current || this.#configured.includes(end));
+    this.#memberNames = names;
+    this.#ends = [...members, ...kept];
+    this.#memberCount = members.length;
+    this.#at = this.#ends.indexOf(current);
+    for (const end of others) if (!kept.includes(end)) void end.close();
+  }
+
+  /** Call this after any reply from the server `end`. If that server has sent a new member list, the client reads it. */
+  heard(end: ClientEnd): void {
+    this.#learnFrom(end);
+  }
+
+  /**
+   * Call when the server `end` has successfully handled a request that needs the leader. Resets the backoff if the client
+   * still uses that server (`current`).
+   */
+  found(end: ClientEnd): void {
+    this.#learnFrom(end);
+    if (end !== this.current) return;
+    if (this.#detour !== undefined) this.#tryLeader(this.#detour.leader);
+    if (this.#failureByEnd.size > 0) this.#failureByEnd.clear();
+    this.#failures = 0;
+    this.#selfNamed = 0;
+    this.#hasHeardMember = false;
+  }
+
+  /**
+   * Call when a request to the server `end` has failed. Chooses the server for the retry, and returns how many ms to wait.
+   * `timeoutMs` is the time limit that the request had. There are two special cases:
+   *
+   * - The connection to `end` is not ready yet. The retry prefers a connected server, while `end` goes on connecting.
+   * - `end` is connected, and the request timed out with less than half the usual time limit. The retry goes to the same
+   *   server, because a healthy but distant leader may need more time.
+   */
+  failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
+    const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
+    if (!isLate || timeoutMs > lastMomentMs) this.#failureByEnd.set(end, { code, text });
+    for (const each of this.#ends) this.#learnFrom(each);
+    if (isLate && !isDialling && timeoutMs < this.#attemptMs / 2) return 0;
+    if (end === this.current) {
+      const isMember = this.#at < this.#memberCount;
+      if (isMember && code !== "Unreachable") this.#hasHeardMember = true;
+      const namedBy = this.#leaderNamedBy;
+      this.#leaderNamedBy = undefined;
+      this.#detour = undefined;
+      if (this.#isCredible(end, leader)) {
+        this.#at = this.#placeOf(leader);
+        this.#leaderNamedBy = end;
+      } else if (code === "Unreachable" && namedBy?.isReady === true && this.#ends.includes(namedBy)) {
+        this.#detour = { via: namedBy, leader: end };
+        this.#at = this.#ends.indexOf(namedBy);
+      } else {
+        this.#at = this.#next();
+        if (isDialling) this.#passUnconnected();
+      }
+      // A quick failure after a timeout suggests that the network works again. So reset the backoff.
+      if (this.#wasLate && !isLate) this.#failures = 0;
+      this.#wasLate = isLate;
+      this.#failures++;
+      // The first retries have no pause, so the client finds the leader quickly. Pauses begin when there are as many
+      // failures as members. A timeout adds no pause, because the client has already waited.
+      const rounds = this.#failures - this.#memberCount;
+      if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
+    }
+    return Math.max(0, this.#notBeforeMs - nowMs);
+  }
+
+  /**
+   * Returns one error text that lists the last failed request to each member. Returns undefined if the list would have
+   * fewer than two members. A list is not needed then: the caller shows its own last error.
+   */
+  get report(): string | undefined {
+    return reportFailures(this.#ends.slice(0, this.#memberCount), this.#failureByEnd);
+  }
+
+  /**
+   * With the option `failFast`, a request gives up as soon as the port of every server was found closed. In that case,
+   * returns the error text and forgets the failures, so that the next request tries all servers again. Otherwise returns
+   * undefined. Call it after `failed`.
+   */
+  takeClosedPorts(): string | undefined {
+    if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
+      return undefined;
+    const reason = this.report ?? this.#failureByEnd.get(this.current)!.text;
+    this.#failureByEnd.clear();
+    this.#failures = 0;
+    return reason;
+  }
+
+  /**
+   * The client could not reach the leader, so another member forwards its requests. This method runs after each answer, and
+   * switches back to the leader if that connection is ready. If not, it redials once per `detourAnswersPerDial` answers.
+   */
+  #tryLeader(leader: ClientEnd): void {
+    const place = this.#ends.indexOf(leader);
+    if (place < 0) return;
+    if (leader.isReady) {
+      this.#detour = undefined;
+      this.#at = place;
+    } else if (++this.#detourAnswers % detourAnswersPerDial === 0) leader.connect();
+  }
+
+  /**
+   * Returns the pause before the next attempt, in ms. With more than `fewEnds` servers the pause is shorter. Otherwise
+   * a client with a long list of mostly dead servers would need much time to find one that works.
+   */
+  #backOffMs(rounds: number): number {
+    const waitMs = Math.min(backOffMaxMs, backOffMinMs * 2 ** Math.min(rounds, 8));
+    return Math.ceil(waitMs * Math.min(1, fewEnds / this.#ends.length));
+  }
+
+  /**
+   * Returns the index in `#ends` of the next server to ask. Normally the search asks only the cluster's members.
+   *
+   * It also asks the other known servers if no member answers, or if it has asked the members `memberRoundsMax` times
+   * without finding a leader. The client's list of members may then be outdated.
+   */
+  #next(): number {
+    const next = this.#at + 1;
+    const isHopeful = this.#hasHeardMember && this.#failures < memberRoundsMax * this.#memberCount;
+    const isRoundOver = next === this.#ends.length || (next === this.#memberCount && isHopeful);
+    if (isRoundOver) this.#hasHeardMember = false;
+    return isRoundOver ? 0 : next;
+  }
+
+  /**
+   * Moves the search to the next server that is connected. Starts to connect to the servers that it skips, so that the
+   * search can ask them later.
+   */
+  #passUnconnected(): void {
+    const ends = this.#ends.slice(0, Math.max(this.#memberCount, this.#at + 1));
+    for (let steps = 0; steps < ends.length; steps++) {
+      const at = (this.#at + steps) % ends.length;
+      if (ends[at]!.isReady) {
+        this.#at = at;
+        return;
+      }
+      ends[at]!.connect();
+    }
+  }
+
+  /**
+   * A request to the server `end` has failed. The reply may name a `leader`. Returns true if the client should try that
+   * leader next. Returns false if the client may use only its configured servers (`isPinned`).
+   * A refusing server can name itself. To avoid an endless loop, returns false after `selfNamedMax` such replies in a row.
+   */
+  #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
+    if (leader === undefined || this.isPinned) return false;
+    const isSelf = formatAddress(leader) === formatAddress(end.address);
+    this.#selfNamed = isSelf ? this.#selfNamed + 1 : 0;
+    return this.#selfNamed < selfNamedMax;
+  }
+
+  /**
+   * Updates the known servers if a new member list has arrived on the connection `end`. A server sends its member list when
+   * the client connects, and again when the members change.
+   */
+  #learnFrom(end: ClientEnd): void {
+    const { servers } = end;
+    if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
+    this.#toldMembers.set(end, servers);
+    const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
+    // The client may already use a member list that arrived later, from another server. In that case, keep the later list,
+    // and only remember `addresses` as extra servers to try. All of these addresses may be outdated.
+    if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
+    else {
+      this.#membersAtMs = end.serversAtMs;
+      this.learn(addresses);
+    }
+  }
+
+  #placeOf(address: Address): number {
+    const name = formatAddress(address);
+    const place = this.#ends.findIndex((end) => formatAddress(end.address) === name);
+    if (place >= 0) return place;
+    const end = this.#dial(address);
+    this.#watch(end);
+    return this.#ends.push(end) - 1;
+  }
+
+  /**
+   * Makes the client ping all other servers when `end` stops responding. The whole network may be down. The pings then find
+   * all dead connections in parallel, so the client waits for one timeout instead of one per server.
+   */
+  #watch(end: ClientEnd): void {
+    end.onSilent = () => {
+      for (const other of this.#ends) if (other !== end) other.check();
+    };
+  }
+}

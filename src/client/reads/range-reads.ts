@@ -1,0 +1,184 @@
+import { type RangeRead, rangeReadBytes } from "../../kv/range-read.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import { method } from "../../rpc/method.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { checkLimit, checkRevision } from "../arguments/given-numbers.ts";
+import { type GivenRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
+import { keyBytesPerRequestMax, keysPerRequestMax, pageBytes } from "../client-limits.ts";
+import { KVError } from "../kv-error.ts";
+import { nameOfKey } from "../writes/key-turns.ts";
+import type { ReadWindow } from "./read-window.ts";
+import { Scan } from "./scan.ts";
+import {
+  type KeyVersion,
+  type RowPage,
+  readRecords,
+  readVersions,
+  type ScannedRecord,
+} from "./scanned-record.ts";
+
+export interface ReadOptions extends CallOptions {
+  /**
+   * Reads the database as it was at this revision. The call rejects with `ErrCompacted` if the servers no longer keep
+   * that revision. Default: the current revision.
+   */
+  readonly revision?: number;
+}
+
+export interface RangeOptions extends ReadOptions, GivenRange {}
+
+export interface ScanOptions extends RangeOptions {
+  /** Scans in descending order of the keys. */
+  readonly reverse?: boolean;
+  /** The scan returns at most this many records. Default: no limit. */
+  readonly limit?: number;
+  /** If true, the scan returns only the keys, without their values. */
+  readonly keysOnly?: boolean;
+}
+
+export interface VersionsOptions extends ReadOptions {
+  /** The call returns at most this many versions. Default: no limit. */
+  readonly limit?: number;
+}
+
+/** How the pages of a read are decoded. */
+export interface PagedRead<Row> {
+  /** The name of the call in error messages, for example "scan". */
+  readonly name: string;
+  readonly decode: (payload: ByteReader, head: AnswerHead) => RowPage<Row>;
+}
+
+/**
+ * Runs reads whose results arrive in pages: `scan`, `count`, `versions` and `getMany`. Each page contains the request for
+ * the next one, including the revision, so all pages show the same state.
+ */
+export class RangeReads {
+  readonly #reads: ReadWindow;
+  readonly #timeoutMs: number;
+
+  /** `timeoutMs` is the default timeout for fetching one page. */
+  constructor(reads: ReadWindow, timeoutMs: number) {
+    this.#reads = reads;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Fetches one page of results. `page` is the encoded request. The timeout in `options` applies to this page alone. */
+  #page<Row>({ name, decode }: PagedRead<Row>, page: Bytes, options: CallOptions): Promise<RowPage<Row>> {
+    return abortable(options.signal, name, (resolve, reject) => {
+      // The cast is safe: a page is never undefined. `ReadWindow` passes undefined only when a `get` finds no key.
+      const found = resolve as (page: RowPage<Row> | undefined) => void;
+      const timeoutMs = timeoutOf(options, this.#timeoutMs);
+      const failed = (error: unknown) => reject(isFromOldServer(error) ? tooOld(name) : error);
+      const read = this.#reads.readPage({ name, page, decode, timeoutMs, resolve: found, reject: failed });
+      return () => this.#reads.abort(read);
+    });
+  }
+
+  /** Returns all pages of a read, one after the other. */
+  pages(
+    name: string,
+    asked: RangeRead,
+    options: CallOptions,
+  ): AsyncGenerator<RowPage<ScannedRecord>, undefined> {
+    const decode = (payload: ByteReader, head: AnswerHead) => readRecords(payload, asked.reads, head.wallMs);
+    return this.pagesOf({ name, decode }, asked, options);
+  }
+
+  /** Requests the pages of a read one by one, and yields them. `read.decode` builds the rows, such as records or leases. */
+  async *pagesOf<Row>(
+    read: PagedRead<Row>,
+    asked: RangeRead,
+    options: CallOptions,
+  ): AsyncGenerator<RowPage<Row>, undefined> {
+    for (let request: Bytes | undefined = rangeReadBytes(asked); request !== undefined; ) {
+      const page: RowPage<Row> = await this.#page(read, request, options);
+      yield page;
+      request = page.next;
+    }
+  }
+
+  scan(options: ScanOptions): Scan<ScannedRecord> {
+    const reads = options.keysOnly === true ? "keys" : "records";
+    const asked = {
+      ...rangeRead(reads, rangeOf(options), checkRevision(options.revision)),
+      isReverse: options.reverse === true,
+      limit: checkLimit(options.limit),
+    };
+    return this.#scan(
+      { name: "scan", decode: (payload, head) => readRecords(payload, reads, head.wallMs) },
+      asked,
+      options,
+    );
+  }
+
+  versions(key: GivenBytes, options: VersionsOptions): Scan<KeyVersion> {
+    const asked = rangeRead("versions", [keyOf(key)], checkRevision(options.revision));
+    const limit = checkLimit(options.limit);
+    return this.#scan({ name: "read the versions", decode: readVersions }, { ...asked, limit }, options);
+  }
+
+  #scan<Row>(read: PagedRead<Row>, asked: RangeRead, options: CallOptions): Scan<Row> {
+    const timeoutMs = timeoutOf(options, this.#timeoutMs);
+    return new Scan(asked, options.signal, (request, signal) =>
+      this.#page(read, request, { timeoutMs, signal }),
+    );
+  }
+
+  async count(options: RangeOptions): Promise<number> {
+    const asked = rangeRead("count", rangeOf(options), checkRevision(options.revision));
+    let count = 0;
+    for await (const page of this.pages("count", asked, options)) count += page.count;
+    return count;
+  }
+
+  async getMany(given: Iterable<GivenBytes>, options: ReadOptions): Promise<(ScannedRecord | undefined)[]> {
+    if (typeof given === "string" || ArrayBuffer.isView(given))
+      throw new TypeError("Cannot get several keys: found a single key, wanted a list");
+    const keys = Array.from(given, keyOf);
+    const found = new Map<string, ScannedRecord>();
+    let revision = checkRevision(options.revision);
+    for (const some of inRequests(keys))
+      for await (const page of this.pages("get", rangeRead("records", some, revision), options)) {
+        // Read all remaining keys at the same revision as the first page, so that the results are consistent.
+        revision = page.revision;
+        for (const record of page.rows) found.set(nameOfKey(record.key), record);
+      }
+    return keys.map((key) => found.get(nameOfKey(key)));
+  }
+}
+
+/**
+ * Error texts that identify an outdated server. Version 0.2 sends the first for any range read; version 0.3 sends the
+ * second when asked to list leases.
+ */
+const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
+
+function isFromOldServer(error: unknown): boolean {
+  return error instanceof KVError && oldRefusals.some((text) => error.message.includes(text));
+}
+
+function tooOld(name: string): KVError {
+  const text = `Cannot ${name}: the server is too old for this request; upgrade all servers of the cluster`;
+  return new KVError("refused", "ErrLevel", text);
+}
+
+/** Builds a request that reads all of `keys`, forward and without a row limit. */
+export function rangeRead(reads: RangeRead["reads"], keys: RangeRead["keys"], revision: number): RangeRead {
+  return { reads, keys, revision, isReverse: false, limit: 0, bytesMax: pageBytes };
+}
+
+/** Divides a list of keys into lists that fit into one request each. */
+function* inRequests(keys: readonly Bytes[]): Generator<readonly Bytes[], undefined> {
+  let [from, bytes] = [0, 0];
+  for (const [at, key] of keys.entries()) {
+    if (at > from && (at - from === keysPerRequestMax || bytes + key.length > keyBytesPerRequestMax)) {
+      yield keys.slice(from, at);
+      [from, bytes] = [at, 0];
+    }
+    bytes += key.length;
+  }
+  if (from < keys.length) yield keys.slice(from);
+}

@@ -1,0 +1,158 @@
+import { decodeLifetime, endless, withLifetime } from "../../kv/key-record.ts";
+import { deletedRow, pageEnd, type RangeRead, recordRow } from "../../kv/range-read.ts";
+import { type Bytes, emptyBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type ByteReader, DecodeError } from "../../lib/codec.ts";
+import { withRemainingTime } from "../remaining-time.ts";
+import { readKept } from "../writes/kept-value.ts";
+
+/** A key with its value and metadata. Keeping a record does not keep a much larger network buffer in memory. */
+export class ScannedRecord {
+  readonly key: Bytes;
+  /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */
+  readonly value: Bytes;
+  /** The revision at which the key was created. */
+  readonly created: number;
+  /** The revision at which the key was last changed. */
+  readonly modified: number;
+  /** How often the key was written since it was created; 1 for a new key. */
+  readonly count: number;
+  /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
+  declare readonly lease?: string;
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  declare readonly expires?: number;
+  /**
+   * The key's remaining time to live when the server answered, in ms. Absent if the key has no time to live. Always absent
+   * in watch events.
+   */
+  declare readonly remainingMs?: number;
+
+  constructor(
+    key: Bytes,
+    value: Bytes,
+    created: number,
+    modified: number,
+    count: number,
+    lifetime = endless,
+  ) {
+    this.key = key;
+    this.value = value;
+    this.created = created;
+    this.modified = modified;
+    this.count = count;
+    withLifetime(this, lifetime);
+  }
+
+  /** The key as text. Bytes that are not UTF-8 become U+FFFD. */
+  get keyText(): string {
+    return fromUtf8(this.key);
+  }
+
+  /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
+  get valueText(): string {
+    return fromUtf8(this.value);
+  }
+}
+
+/** One version in a key's history: its state right after a put or a delete. */
+export class KeyVersion {
+  /** The revision of the change. */
+  readonly revision: number;
+  /** Whether the change has deleted the key. Then the value is empty, and `created` and `count` are 0. */
+  readonly isDeleted: boolean;
+  readonly value: Bytes;
+  /** The revision at which the key was created. */
+  readonly created: number;
+  /** How often the key was written since it was created; 1 for a new key. */
+  readonly count: number;
+  /** The id of the key's lease, 16 hexadecimal digits. Absent when the key has no lease. */
+  declare readonly lease?: string;
+  /** The time at which the key expires, in ms since 1970 on the clock of the cluster. Absent without a time to live. */
+  declare readonly expires?: number;
+
+  constructor(
+    revision: number,
+    isDeleted: boolean,
+    value: Bytes,
+    created: number,
+    count: number,
+    lifetime = endless,
+  ) {
+    this.revision = revision;
+    this.isDeleted = isDeleted;
+    this.value = value;
+    this.created = created;
+    this.count = count;
+    withLifetime(this, lifetime);
+  }
+
+  /** The value as text. Bytes that are not UTF-8 become U+FFFD. */
+  get valueText(): string {
+    return fromUtf8(this.value);
+  }
+}
+
+/** One page of results from `scan`, `count`, `versions` or a similar read. */
+export interface RowPage<Row> {
+  /** The revision of the state that was read. */
+  readonly revision: number;
+  readonly rows: readonly Row[];
+  /** The number of keys on this page. In the answer to `count`, there are no rows, only this number. */
+  readonly count: number;
+  /** The request for the next page (kv/range-read.ts); undefined when this is the last page. */
+  readonly next: Bytes | undefined;
+}
+
+/**
+ * Decodes one page of records. `wallMs` is the cluster's wall time, taken from the reply. It is needed to compute how long
+ * each key still lives (`remainingMs`).
+ */
+export function readRecords(
+  payload: ByteReader,
+  reads: RangeRead["reads"],
+  wallMs?: number,
+): RowPage<ScannedRecord> {
+  const page = readPage(payload, reads === "keys" ? readKeyRow : readRecordRow);
+  for (const record of page.rows) withRemainingTime(record, wallMs);
+  return page;
+}
+
+export function readVersions(payload: ByteReader): RowPage<KeyVersion> {
+  return readPage(payload, readVersionRow);
+}
+
+function readPage<Row>(
+  payload: ByteReader,
+  readRow: (payload: ByteReader, mark: number) => Row,
+): RowPage<Row> {
+  const revision = payload.varint();
+  const rows: Row[] = [];
+  for (let mark = payload.u8(); mark !== pageEnd; mark = payload.u8()) rows.push(readRow(payload, mark));
+  const count = payload.varint();
+  return { revision, rows, count, next: payload.u8() === 0 ? undefined : readKept(payload) };
+}
+
+function readKeyRow(payload: ByteReader, mark: number): ScannedRecord {
+  if (mark !== recordRow) throw unknownMark(mark);
+  return new ScannedRecord(readKept(payload), emptyBytes, 0, 0, 0);
+}
+
+function readRecordRow(payload: ByteReader, mark: number): ScannedRecord {
+  if (mark !== recordRow) throw unknownMark(mark);
+  const [key, value] = [readKept(payload), readKept(payload)];
+  const lifetime = decodeLifetime(payload);
+  return new ScannedRecord(key, value, payload.varint(), payload.varint(), payload.varint(), lifetime);
+}
+
+function readVersionRow(payload: ByteReader, mark: number): KeyVersion {
+  payload.skip();
+  if (mark === deletedRow) return new KeyVersion(payload.varint(), true, emptyBytes, 0, 0);
+  if (mark !== recordRow) throw unknownMark(mark);
+  const value = readKept(payload);
+  const lifetime = decodeLifetime(payload);
+  const [created, modified, count] = [payload.varint(), payload.varint(), payload.varint()];
+  return new KeyVersion(modified, false, value, created, count, lifetime);
+}
+
+function unknownMark(mark: number): DecodeError {
+  return new DecodeError(`a page has a row with the unknown mark ${mark}`);
+}

@@ -1,0 +1,111 @@
+import { encodeCommand } from "../../kv/command.ts";
+import type { SessionStamp } from "../../kv/command-head.ts";
+import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.ts";
+import type { Transaction } from "../../kv/transaction/transaction.ts";
+import type { UserChange } from "../../kv/users/user-change.ts";
+import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { type Method, method } from "../../rpc/method.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { bytesOf, type KeptBytes } from "../arguments/given-bytes.ts";
+import type { WriteOptions } from "../call-options.ts";
+
+/** Describes what one write does, for example a put. The client encodes it as a command (kv/command.ts) for the servers. */
+export type Change =
+  | { readonly type: "put"; readonly key: KeptBytes; readonly value: KeptBytes }
+  | { readonly type: "delete"; readonly key: KeptBytes }
+  | {
+      readonly type: "transaction";
+      readonly transaction: Transaction;
+      readonly bytes: number;
+      /** True when the caller needs only the revision, and not the results of the operations. */
+      readonly ignoresResults?: boolean;
+    }
+  | { readonly type: "users"; readonly change: UserChange }
+  /** Removes the history before `revision`. 0 stands for the present revision. */
+  | { readonly type: "compact"; readonly revision: number };
+
+/**
+ * Sends a change to the servers, and returns what `read` decodes from their answer. `name` describes the call in error
+ * messages.
+ */
+export type SendChange = <Result>(
+  name: string,
+  change: Change,
+  read: (payload: ByteReader, head: AnswerHead) => Result,
+  options: WriteOptions,
+) => Promise<Result>;
+
+/** Wraps a transaction in a `Change`. Throws TypeError if the transaction has too many parts or is nested too deeply. */
+export function changeOf(transaction: Transaction, ignoresResults = false): Change {
+  return { type: "transaction", transaction, bytes: bytesIn(transaction), ignoresResults };
+}
+
+/** Estimates the size of a change in bytes, assuming one byte per character of a string. */
+export function sizeOf(change: Change): number {
+  if (change.type === "put") return change.key.length + change.value.length;
+  if (change.type === "delete") return change.key.length;
+  return change.type === "transaction" ? change.bytes : 0;
+}
+
+export function methodOf({ type }: Change): Method {
+  if (type === "put") return method.put;
+  return type === "delete" ? method.delete : method.propose;
+}
+
+/**
+ * Encodes the change as a command into `body`. The timestamp and the user's identity are left at 0 for the leader to fill
+ * in.
+ */
+export function encodeChange(body: ByteWriter, change: Change, session: SessionStamp): void {
+  const { type } = change;
+  if (type === "put") {
+    // Fast path for puts, the most frequent write. It avoids the object spread used below, which costs more than the
+    // encoding.
+    const key = bytesOf(change.key);
+    const value = bytesOf(change.value);
+    return encodeCommand(body, {
+      type,
+      timeMs: 0,
+      session,
+      principal: 0,
+      userGeneration: 0,
+      permissionRevision: 0,
+      key,
+      value,
+    });
+  }
+  const head = { timeMs: 0, session, principal: 0, userGeneration: 0, permissionRevision: 0 };
+  if (type === "delete") encodeCommand(body, { type, ...head, key: bytesOf(change.key) });
+  else if (type === "transaction") encodeCommand(body, { type, ...head, transaction: change.transaction });
+  else if (type === "users") encodeCommand(body, { type, ...head, change: change.change });
+  else encodeCommand(body, { type, ...head, revision: change.revision });
+}
+
+/** Estimates the size of a transaction in bytes. Throws TypeError when it has too many comparisons and operations. */
+function bytesIn(transaction: Transaction): number {
+  const size = { parts: 0, bytes: 0 };
+  addSize(size, transaction, 1);
+  if (size.parts <= transactionPartsMax) return size.bytes;
+  throw new TypeError(
+    `Cannot run the transaction: it has ${size.parts} comparisons and operations, ` +
+      `at most ${transactionPartsMax} are allowed`,
+  );
+}
+
+function addSize(
+  size: { parts: number; bytes: number },
+  { comparisons, ifTrue, ifFalse }: Transaction,
+  depth: number,
+): void {
+  if (depth > transactionDepthMax)
+    throw new TypeError(`Cannot run the transaction: it is nested more than ${transactionDepthMax} deep`);
+  size.parts += comparisons.length + ifTrue.length + ifFalse.length;
+  for (const comparison of comparisons)
+    if (comparison.subject === "value") size.bytes += comparison.operand.length;
+  for (const operations of [ifTrue, ifFalse])
+    for (const operation of operations) {
+      if ("key" in operation) size.bytes += operation.key.length;
+      if (operation.type === "put") size.bytes += operation.value?.length ?? 0;
+      if (operation.type === "transaction") addSize(size, operation.transaction, depth + 1);
+    }
+}

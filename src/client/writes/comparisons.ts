@@ -1,0 +1,80 @@
+import type { Comparison as WireComparison } from "../../kv/transaction/comparison.ts";
+import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
+import { checkWhole } from "../arguments/given-numbers.ts";
+import { shown } from "../arguments/given-options.ts";
+import { type GivenRange, isRange, keyOf, rangeOf } from "../arguments/given-range.ts";
+
+/** A condition for a transaction's `if`. Create one with `compare`, for example `compare.valueOf("a").is("1")`. */
+export class Comparison {
+  /** The comparison in the form that is sent to the servers. */
+  readonly asked: WireComparison;
+
+  constructor(asked: WireComparison) {
+    this.asked = asked;
+  }
+}
+
+/** A property of a key, for example its value. Each method returns a condition that compares it with `operand`. */
+export interface Comparable<Operand> {
+  is(operand: Operand): Comparison;
+  isNot(operand: Operand): Comparison;
+  isLess(operand: Operand): Comparison;
+  isGreater(operand: Operand): Comparison;
+}
+
+/**
+ * Makes the conditions of a transaction, for example `compare.valueOf("a").is("1")`. With a range instead of a key, every
+ * key of the range must fulfil the condition.
+ *
+ * For a missing key, `createdOf`, `modifiedOf`, `countOf` and `leaseOf` see 0, and each condition on its value is false.
+ * A range without keys counts as one missing key. So `compare.createdOf("a").is(0)` says that "a" does not exist.
+ */
+export const compare = {
+  /** Starts a condition on a key's value, as in `compare.valueOf("a").is("1")`. Values are compared byte by byte. */
+  valueOf(keys: GivenBytes | GivenRange): Comparable<GivenBytes> {
+    return comparable(keys, (asked, operand) => ({
+      ...asked,
+      subject: "value",
+      operand: bytesOf(keepBytes("value", operand)),
+    }));
+  },
+  /** Compares the revision at which the key was created. */
+  createdOf: numberOf("created"),
+  /** Compares the revision at which the key was last changed. */
+  modifiedOf: numberOf("modified"),
+  /** Compares how often the key was written since it was created. */
+  countOf: numberOf("count"),
+  /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
+  leaseOf(keys: GivenBytes | GivenRange): Comparable<string | 0> {
+    return comparable(keys, (asked, operand) => ({
+      ...asked,
+      subject: "lease",
+      operand: checkLease(operand),
+    }));
+  },
+} as const;
+
+type Asked = Pick<WireComparison, "keys" | "relation">;
+
+function numberOf(subject: "created" | "modified" | "count") {
+  return (keys: GivenBytes | GivenRange): Comparable<number> =>
+    comparable(keys, (asked, operand) => ({ ...asked, subject, operand: checkWhole(subject, operand, 0) }));
+}
+
+function comparable<Operand>(
+  given: GivenBytes | GivenRange,
+  withOperand: (asked: Asked, operand: Operand) => WireComparison,
+): Comparable<Operand> {
+  const keys = isRange(given) ? rangeOf(given) : keyOf(given);
+  const of = (relation: Asked["relation"]) => (operand: Operand) =>
+    new Comparison(withOperand({ keys, relation }, operand));
+  return { is: of("equal"), isNot: of("not-equal"), isLess: of("less"), isGreater: of("greater") };
+}
+
+function checkLease(given: string | 0): string {
+  if (given === 0) return "0".repeat(16);
+  if (typeof given === "string" && /^[0-9a-f]{16}$/i.test(given)) return given.toLowerCase();
+  throw new TypeError(
+    `Cannot use ${shown(given)} as the id of a lease: wanted 16 hexadecimal digits, or 0 for none`,
+  );
+}

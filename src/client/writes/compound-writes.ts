@@ -1,0 +1,164 @@
+import type { Comparison } from "../../kv/transaction/comparison.ts";
+import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
+import { checkTtl, type GivenLifetime, lifetimeOf, type PutLifetime } from "../arguments/given-lifetime.ts";
+import { checkI64, checkWhole } from "../arguments/given-numbers.ts";
+import { shown } from "../arguments/given-options.ts";
+import { keyOf } from "../arguments/given-range.ts";
+import type { PutOptions, WriteOptions } from "../call-options.ts";
+import { changeOf, type SendChange } from "./change.ts";
+
+/** A change of one key, as a part of a batch. */
+export type BatchChange =
+  | ({ readonly type: "put"; readonly key: GivenBytes; readonly value: GivenBytes } & GivenLifetime)
+  | { readonly type: "delete"; readonly key: GivenBytes };
+
+/**
+ * Implements the client's convenience writes, such as `increment` and `compareAndSet`, as one transaction each. Each
+ * method rejects with TypeError when an argument is not valid.
+ */
+export class CompoundWrites {
+  readonly #send: SendChange;
+
+  constructor(send: SendChange) {
+    this.#send = send;
+  }
+
+  /**
+   * Sends a put that has a time to live, a lease or `whileHeld`. The plain put command cannot carry these options, so this
+   * method sends a transaction.
+   */
+  async put(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<number> {
+    const put = putOf(keyOf(key), valueBytes(value), lifetimeOf(options));
+    return this.#send("put", changeOf(transactionOf([], [put])), readRevision, options);
+  }
+
+  async delete(key: GivenBytes, options: WriteOptions): Promise<boolean> {
+    return this.#ifExists("delete", keyOf(key), deleteOf, options);
+  }
+
+  async expire(key: GivenBytes, ttlMs: number, options: WriteOptions): Promise<boolean> {
+    const lifetime = { lease: "keep", expiry: { ttlMs: checkTtl(ttlMs) } };
+    return this.#ifExists(
+      "set the time to live",
+      keyOf(key),
+      (kept) => putOf(kept, undefined, lifetime),
+      options,
+    );
+  }
+
+  async persist(key: GivenBytes, options: WriteOptions): Promise<boolean> {
+    return this.#ifExists(
+      "remove the time to live",
+      keyOf(key),
+      (kept) => putOf(kept, undefined, { lease: "keep" }),
+      options,
+    );
+  }
+
+  async putIfAbsent(key: GivenBytes, value: GivenBytes, options: PutOptions): Promise<boolean> {
+    return this.#putIf(
+      { subject: "created", relation: "equal", keys: keyOf(key), operand: 0 },
+      value,
+      options,
+    );
+  }
+
+  async compareAndSet(
+    key: GivenBytes,
+    expected: GivenBytes | undefined,
+    value: GivenBytes,
+    options: PutOptions,
+  ): Promise<boolean> {
+    if (expected === undefined) return this.putIfAbsent(key, value, options);
+    const operand = valueBytes(expected);
+    return this.#putIf({ subject: "value", relation: "equal", keys: keyOf(key), operand }, value, options);
+  }
+
+  async putIfRevision(
+    key: GivenBytes,
+    value: GivenBytes,
+    revision: number,
+    options: PutOptions,
+  ): Promise<boolean> {
+    const operand = checkWhole("revision", revision, 0);
+    return this.#putIf({ subject: "modified", relation: "equal", keys: keyOf(key), operand }, value, options);
+  }
+
+  async increment(key: GivenBytes, by: bigint | number, options: WriteOptions): Promise<bigint> {
+    const add = { type: "add", key: keyOf(key), by: checkI64(by) } as const;
+    return this.#send("increment", changeOf(transactionOf([], [add])), readSum, options);
+  }
+
+  async batch(changes: Iterable<BatchChange>, options: WriteOptions): Promise<number> {
+    const operations = Array.from(changes, operationOf);
+    const change = changeOf(transactionOf([], operations), true);
+    return this.#send("write the batch", change, readRevision, options);
+  }
+
+  #ifExists(
+    name: string,
+    key: Bytes,
+    operationOn: (key: Bytes) => Operation,
+    options: WriteOptions,
+  ): Promise<boolean> {
+    const exists = { subject: "created", relation: "greater", keys: key, operand: 0 } as const;
+    return this.#send(name, changeOf(transactionOf([exists], [operationOn(key)])), readIsTrue, options);
+  }
+
+  #putIf(
+    comparison: Comparison & { readonly keys: Bytes },
+    value: GivenBytes,
+    options: PutOptions,
+  ): Promise<boolean> {
+    const put = putOf(comparison.keys, valueBytes(value), lifetimeOf(options));
+    return this.#send("put", changeOf(transactionOf([comparison], [put])), readIsTrue, options);
+  }
+}
+
+/** Builds a transaction that runs `ifTrue` if all comparisons hold. If one operation fails, none takes effect. */
+export function transactionOf(comparisons: readonly Comparison[], ifTrue: readonly Operation[]): Transaction {
+  return { continuesAfterFailure: false, comparisons, ifTrue, ifFalse: [] };
+}
+
+/** Returns a put operation. If `value` is undefined, the key must exist and keeps its value. */
+export function putOf(key: Bytes, value: Bytes | undefined, lifetime?: PutLifetime): Operation {
+  return { type: "put", key, value, returnsPrevious: false, ...lifetime };
+}
+
+export function deleteOf(key: Bytes): Operation {
+  return { type: "delete", key, returnsPrevious: false };
+}
+
+export function valueBytes(given: GivenBytes): Bytes {
+  return bytesOf(keepBytes("value", given));
+}
+
+function operationOf(change: BatchChange): Operation {
+  if (change?.type === "put") return putOf(keyOf(change.key), valueBytes(change.value), lifetimeOf(change));
+  if (change?.type === "delete") return deleteOf(keyOf(change.key));
+  throw new TypeError(
+    `Cannot write the batch: found ${shown(change)}, wanted {type: "put", key, value} or {type: "delete", key}`,
+  );
+}
+
+/** Decodes the first byte of a transaction's result: whether all comparisons were true. */
+function readIsTrue(payload: ByteReader): boolean {
+  return payload.u8() === 1;
+}
+
+export function readRevision(_: ByteReader, { revision }: AnswerHead): number {
+  return revision;
+}
+
+/**
+ * Decodes the sum that a transaction with a single `add` returns. Skips the result's first two bytes: whether the
+ * comparisons were true, and the status of the `add`.
+ */
+function readSum(payload: ByteReader): bigint {
+  payload.pass(2);
+  return payload.i64();
+}

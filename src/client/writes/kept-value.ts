@@ -1,0 +1,47 @@
+import { decodeKeyRecord } from "../../kv/key-record.ts";
+import { type Bytes, copyBytes, copyRange, emptyBytes, fromUtf8, ownedBytes } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
+
+/**
+ * Received values up to this size are always copied out of the receive buffer, so that they do not keep the whole buffer
+ * in memory. Larger values are copied only when that saves much memory.
+ */
+const smallBytes = 4096;
+
+/**
+ * `value` is a view into the receive buffer `source`, so it keeps that whole buffer in memory. Returns a copy to avoid this.
+ * If `value` is large and fills much of the buffer, a copy saves little, so returns `value` itself.
+ */
+export function keptValue(value: Bytes, source: Bytes): Bytes {
+  return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
+}
+
+/** Reads a byte string. Copies it as `keptValue` does, so that it does not keep a much larger receive buffer alive. */
+export function readKept(payload: ByteReader): Bytes {
+  const { source } = payload;
+  const length = payload.skip();
+  if (length === 0) return emptyBytes;
+  const end = payload.offset;
+  if (length > smallBytes) return keptValue(source.subarray(end - length, end), source);
+  const kept = new Uint8Array(length);
+  copyRange(source, end - length, end, kept, 0);
+  return kept;
+}
+
+export function readText(payload: ByteReader): string {
+  return fromUtf8(payload.bytes());
+}
+
+export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyRecord {
+  return withRemainingTime(keptRecord(decodeKeyRecord(payload), payload.source), wallMs);
+}
+
+/**
+ * `record.value` points into the receive buffer `source`, and so keeps the whole buffer in memory. Returns the record with a
+ * copy of the value. Skips the copy if the value is large and fills at least half of the buffer.
+ */
+export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
+  return { ...record, value: keptValue(record.value, source) };
+}

@@ -1,0 +1,25 @@
+import type { Operation as WireOperation } from "../../kv/transaction/transaction.ts";
+import type { OperationResult } from "../../kv/transaction/transaction-result.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+
+/** Data from a transaction's reply that is needed to build the result of each operation. */
+export interface ResultContext {
+  /** The buffer that holds the reply. The keys and values of the result are views into this buffer. */
+  readonly source: Bytes;
+  /** The revision of the database after the transaction. */
+  readonly revision: number;
+  /** The cluster's wall-clock time in ms since 1970, if the reply includes it. Used to compute `remainingMs`. */
+  readonly wallMs: number | undefined;
+}
+
+/** One read or write in a transaction. Create it with `operations`, for example `operations.get("a")`. */
+export class Operation<Result> {
+  /** The operation in the form that is sent to the servers. */
+  readonly asked: WireOperation;
+  readonly resultOf: (result: OperationResult, context: ResultContext) => Result;
+
+  constructor(asked: WireOperation, resultOf: (result: OperationResult, context: ResultContext) => Result) {
+    this.asked = asked;
+    this.resultOf = resultOf;
+  }
+}

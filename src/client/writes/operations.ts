@@ -1,0 +1,164 @@
+import type { OperationResult, Row } from "../../kv/transaction/transaction-result.ts";
+import { copyBytes, emptyBytes } from "../../lib/bytes.ts";
+import { bytesOf, type GivenBytes, keepBytes } from "../arguments/given-bytes.ts";
+import { checkTtl, type GivenLifetime, lifetimeOf } from "../arguments/given-lifetime.ts";
+import { checkI64, checkLimit } from "../arguments/given-numbers.ts";
+import { type GivenRange, keyOf, rangeOf, rangeToDelete } from "../arguments/given-range.ts";
+import { ScannedRecord } from "../reads/scanned-record.ts";
+import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
+import { putOf } from "./compound-writes.ts";
+import { keptRecord, keptValue } from "./kept-value.ts";
+import { Operation, type ResultContext } from "./operation.ts";
+import { ReadyTransaction } from "./transaction-builder.ts";
+
+export interface FoundRange {
+  readonly records: readonly ScannedRecord[];
+  /** True if `limit` cut the result short, so that the range has more keys than `records`. */
+  readonly hasMore: boolean;
+}
+
+/** An option that makes a put or delete return the records that it overwrote or deleted. */
+export interface Previous {
+  readonly returnsPrevious: true;
+}
+
+/**
+ * Makes the operations of a transaction, for example `operations.put("a", "1")`. They run in order, and each one sees the
+ * effects of the earlier ones.
+ */
+export const operations = {
+  /** Reads a key. The result is its record, or undefined when the key does not exist. */
+  get(key: GivenBytes): Operation<KeyRecord | undefined> {
+    return new Operation({ type: "get", key: keyOf(key) }, recordOf);
+  },
+
+  /** Reads the keys of a range. With `keysOnly`, it reads no values, and the records have only a key. */
+  range(range: GivenRange & { readonly limit?: number; readonly keysOnly?: boolean }): Operation<FoundRange> {
+    const reads = range.keysOnly === true ? "keys" : "records";
+    return new Operation(
+      { type: "range", range: rangeOf(range), reads, limit: checkLimit(range.limit) },
+      ({ rows = [], hasMore = false }, context) => ({ records: recordsOf(rows, context), hasMore }),
+    );
+  },
+
+  /** Counts the keys of a range. */
+  count(range: GivenRange): Operation<number> {
+    const asked = { type: "range", range: rangeOf(range), reads: "count", limit: 0 } as const;
+    return new Operation(asked, countOf);
+  },
+
+  put,
+
+  /**
+   * Writes the present value of a key again, so that the key gets a new revision. As with `put`, the key loses its time to
+   * live and its lease unless `lifetime` gives them. A missing key fails the whole transaction with `ErrNoKey`.
+   */
+  touch(key: GivenBytes, lifetime: GivenLifetime = {}): Operation<undefined> {
+    return new Operation(putOf(keyOf(key), undefined, lifetimeOf(lifetime)), nothing);
+  },
+
+  /** Sets a key's time to live in ms, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
+  expire(key: GivenBytes, ttlMs: number): Operation<undefined> {
+    return operations.touch(key, { lease: "keep", ttlMs: checkTtl(ttlMs) });
+  },
+
+  /** Removes a key's time to live, keeping its value and lease. A missing key fails the transaction with `ErrNoKey`. */
+  persist(key: GivenBytes): Operation<undefined> {
+    return operations.touch(key, { lease: "keep" });
+  },
+
+  delete: deleteKey,
+
+  deleteRange,
+
+  /**
+   * Adds `by` to a key's value, a signed 64-bit integer stored as decimal text. A missing key counts as 0. The result is
+   * the sum. When the value is not a number, the whole transaction fails with the code `ErrNotNumber`; when the sum is
+   * too large, with `ErrOverflow`.
+   */
+  add(key: GivenBytes, by: bigint | number = 1): Operation<bigint> {
+    return new Operation({ type: "add", key: keyOf(key), by: checkI64(by) }, ({ sum }) => sum!);
+  },
+
+  /**
+   * Runs a transaction inside of another one. Make the inner one with `client.transaction()`, and do not await it. Its
+   * conditions see the state before the outer transaction.
+   */
+  transaction<Result>(inner: ReadyTransaction<Result>): Operation<Result> {
+    if (!(inner instanceof ReadyTransaction))
+      throw new TypeError("Cannot use this as an inner transaction: wanted client.transaction().then(...)");
+    if (inner.needsLock)
+      throw new TypeError("Cannot use whileHeld in an inner transaction: give it to the outermost one");
+    return new Operation({ type: "transaction", transaction: inner.asked }, ({ transaction }, context) =>
+      inner.resultOf(transaction!, context),
+    );
+  },
+} as const;
+
+/** Sets the value of a key. With `returnsPrevious`, the result is the record that the key had before. */
+function put(
+  key: GivenBytes,
+  value: GivenBytes,
+  options: Previous & GivenLifetime,
+): Operation<KeyRecord | undefined>;
+function put(key: GivenBytes, value: GivenBytes, options?: GivenLifetime): Operation<undefined>;
+function put(
+  key: GivenBytes,
+  value: GivenBytes,
+  { returnsPrevious = false, ...lifetime }: { readonly returnsPrevious?: boolean } & GivenLifetime = {},
+): Operation<KeyRecord | undefined> {
+  const asked = { type: "put", key: keyOf(key), value: bytesOf(keepBytes("value", value)) } as const;
+  return new Operation({ ...asked, returnsPrevious, ...lifetimeOf(lifetime) }, recordOf);
+}
+
+/** Deletes a key. The result is whether the key existed or, with `returnsPrevious`, the deleted record. */
+function deleteKey(key: GivenBytes): Operation<boolean>;
+function deleteKey(key: GivenBytes, options: Previous): Operation<KeyRecord | undefined>;
+function deleteKey(
+  key: GivenBytes,
+  { returnsPrevious = false }: { readonly returnsPrevious?: boolean } = {},
+): Operation<boolean | KeyRecord | undefined> {
+  const asked = { type: "delete", key: keyOf(key), returnsPrevious } as const;
+  return returnsPrevious
+    ? new Operation(asked, recordOf)
+    : new Operation(asked, ({ status }) => status === "OK");
+}
+
+/** Deletes the keys of a range. The result is the number of deleted keys, or with `returnsPrevious`, their records. */
+function deleteRange(range: GivenRange): Operation<number>;
+function deleteRange(range: GivenRange, options: Previous): Operation<readonly ScannedRecord[]>;
+function deleteRange(
+  range: GivenRange,
+  { returnsPrevious = false }: { readonly returnsPrevious?: boolean } = {},
+): Operation<number | readonly ScannedRecord[]> {
+  const asked = { type: "delete-range", range: rangeToDelete(range), returnsPrevious } as const;
+  return returnsPrevious
+    ? new Operation(asked, ({ rows = [] }, context) => recordsOf(rows, context))
+    : new Operation(asked, countOf);
+}
+
+function nothing(): undefined {}
+
+function countOf({ count }: OperationResult): number {
+  return count ?? 0;
+}
+
+function recordOf({ record }: OperationResult, { source, wallMs }: ResultContext): KeyRecord | undefined {
+  return record === undefined ? undefined : withRemainingTime(keptRecord(record, source), wallMs);
+}
+
+function recordsOf(rows: readonly Row[], { source, wallMs }: ResultContext): ScannedRecord[] {
+  return rows.map(({ key, record }) => {
+    if (record === undefined) return new ScannedRecord(copyBytes(key), emptyBytes, 0, 0, 0);
+    const { value, created, modified, count } = record;
+    const kept = new ScannedRecord(
+      copyBytes(key),
+      keptValue(value, source),
+      created,
+      modified,
+      count,
+      record,
+    );
+    return withRemainingTime(kept, wallMs);
+  });
+}

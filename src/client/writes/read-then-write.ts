@@ -1,0 +1,205 @@
+import type { Clock } from "../../env/clock.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
+import type { Operation } from "../../kv/transaction/transaction.ts";
+import { decodeTransactionResult, type TransactionResult } from "../../kv/transaction/transaction-result.ts";
+import { type Bytes, equalBytes, fromUtf8Strict } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { lifetimeOf } from "../arguments/given-lifetime.ts";
+import { keyOf } from "../arguments/given-range.ts";
+import { abortable, type CallOptions, timeoutOf } from "../call-options.ts";
+import { conflictPauseMsMax } from "../client-limits.ts";
+import { KVError } from "../kv-error.ts";
+import { changeOf, type SendChange } from "./change.ts";
+import { deleteOf, putOf, transactionOf, valueBytes } from "./compound-writes.ts";
+import { KeyTurns, type TimedOptions } from "./key-turns.ts";
+
+/**
+ * The callback of `update`. It gets the key's current value (undefined if the key does not exist), and returns the new
+ * value, or undefined to delete the key.
+ */
+export type NextValue<Value extends string | Bytes = string> = (
+  value: Value | undefined,
+) => GivenBytes | undefined | Promise<GivenBytes | undefined>;
+
+export interface ReadThenWriteOptions {
+  readonly clock: Clock;
+  readonly send: SendChange;
+  readonly getRecord: (key: Bytes, options: CallOptions) => Promise<KeyRecord | undefined>;
+  /** Returns a random string, which seeds the jitter of the backoff after a conflict. */
+  readonly newName: () => string;
+  /** The default time limit of a call, in ms. */
+  readonly timeoutMs: number;
+}
+
+type Written = TransactionResult & { readonly revision: number };
+
+/** Given a key's current record, returns the operations to run, or undefined to write nothing. */
+type OperationsFor = (
+  record: KeyRecord | undefined,
+) => readonly Operation[] | undefined | Promise<readonly Operation[] | undefined>;
+
+/**
+ * Implements `update` and `rename` with optimistic concurrency: reads the key, writes only if the key is still unchanged,
+ * and retries after a conflict.
+ */
+export class ReadThenWrite {
+  readonly #options: ReadThenWriteOptions;
+  /**
+   * After a conflict, the client waits for a pseudo-random fraction (0 to 1) of the maximum pause. This is the last fraction
+   * used. Undefined before the first conflict.
+   */
+  #spread: number | undefined;
+  readonly #turns: KeyTurns;
+
+  constructor(options: ReadThenWriteOptions) {
+    this.#options = options;
+    this.#turns = new KeyTurns(options.clock);
+  }
+
+  /** Implements `KeyClient.update` and `updateBytes`. `read` converts the stored bytes into the argument of `next`. */
+  async update<Value extends string | Bytes>(
+    key: GivenBytes,
+    read: (value: Bytes) => Value,
+    next: NextValue<Value>,
+    options: CallOptions,
+  ): Promise<number> {
+    const kept = keyOf(key);
+    if (typeof next !== "function")
+      throw new TypeError("Cannot update: wanted a function that returns the new value of the key");
+    const written = await this.#write("update", kept, options, async (record) => {
+      const value = await next(record && read(record.value));
+      return [
+        value === undefined ? deleteOf(kept) : putOf(kept, valueBytes(value), record && lifetimeOf(record)),
+      ];
+    });
+    return written!.revision;
+  }
+
+  async rename(
+    from: GivenBytes,
+    to: GivenBytes,
+    options: CallOptions & { readonly overwrite?: boolean },
+  ): Promise<boolean> {
+    const [source, target] = [keyOf(from), keyOf(to)];
+    const isFree = { subject: "created", relation: "equal", keys: target, operand: 0 } as const;
+    const written = await this.#write("rename", source, options, (record) => {
+      if (record === undefined) return undefined;
+      const move = equalBytes(source, target)
+        ? []
+        : [deleteOf(source), putOf(target, record.value, lifetimeOf(record))];
+      const transaction = transactionOf(options.overwrite === true ? [] : [isFree], move);
+      return [{ type: "transaction", transaction }];
+    });
+    return written?.results[0]?.transaction?.isTrue === true;
+  }
+
+  /**
+   * Reads a key, passes its record to `operationsFor`, and runs the returned operations. Retries if the key has changed
+   * since the read. If `operationsFor` returns undefined, writes nothing and returns undefined.
+   */
+  async #write(
+    name: string,
+    key: Bytes,
+    options: CallOptions,
+    operationsFor: OperationsFor,
+  ): Promise<Written | undefined> {
+    const { clock, timeoutMs } = this.#options;
+    const deadlineMs = clock.monotonicMs() + timeoutOf(options, timeoutMs);
+    const withRest = () => {
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs > 0) return { ...options, timeoutMs: leftMs };
+      throw new KVError("not-done", "Deadline", `Cannot ${name}, and nothing was changed: the time was up`);
+    };
+    await this.#turns.begin(name, key, withRest());
+    let conflicts = 0;
+    try {
+      for (; ; conflicts++) {
+        const startedMs = clock.monotonicMs();
+        const written = await this.#tryOnce(name, key, withRest, operationsFor);
+        if (written?.isTrue !== false) return written;
+        const attemptMs = clock.monotonicMs() - startedMs;
+        await this.#pause(name, Math.min(attemptMs * 2 ** conflicts, conflictPauseMsMax), withRest());
+      }
+    } catch (error) {
+      const isLate = error instanceof KVError && error.outcome === "not-done" && error.code === "Deadline";
+      if (!isLate || conflicts === 0) throw error;
+      const why = `other programs have changed the key after ${conflicts} reads, until the time was up`;
+      throw new KVError("not-done", "Deadline", `Cannot ${name}, and nothing was changed: ${why}`);
+    } finally {
+      this.#turns.end(key);
+    }
+  }
+
+  /** Reads `key`, then writes only if the key is still unchanged. If it has changed, the result's `isTrue` is false. */
+  async #tryOnce(
+    name: string,
+    key: Bytes,
+    /**
+     * Returns the options of the next request, with the call's remaining time as its timeout. Throws when the time is up.
+     */
+    withRest: () => TimedOptions,
+    operationsFor: OperationsFor,
+  ): Promise<Written | undefined> {
+    const { send, getRecord } = this.#options;
+    const record = await getRecord(key, withRest());
+    const operations = await operationsFor(record);
+    if (operations === undefined) return undefined;
+    const operand = record?.modified ?? 0;
+    const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
+    // Do not add an `else` branch that reads the key's new value, because the result could become large. If a reply is lost,
+    // the client retries, and the servers repeat the saved result. But they save only small results. So the client could not
+    // find out whether its write happened.
+    const transaction = transactionOf([isSame], operations);
+    const read = (payload: ByteReader, { revision }: AnswerHead) => ({
+      revision,
+      ...decodeTransactionResult(payload, transaction),
+    });
+    return send(name, changeOf(transaction), read, withRest());
+  }
+
+  /**
+   * Backs off for a pseudo-random time of at most `mostMs`, so that clients that conflict on a key do not retry together.
+   */
+  #pause(name: string, mostMs: number, { signal, timeoutMs }: TimedOptions): Promise<void> {
+    const { clock, newName } = this.#options;
+    // `#spread` is the fraction of `mostMs` to wait. It starts at a random value, so that clients wait for different times.
+    this.#spread ??= placeIn(newName());
+    this.#spread = (this.#spread + goldenRatio) % 1;
+    const waitMs = Math.min(mostMs * this.#spread, timeoutMs);
+    return abortable(signal, name, (resolve, reject) => {
+      const timer = clock.after(waitMs, () => resolve(undefined));
+      return () => {
+        timer.cancel();
+        reject(
+          new KVError("not-done", "Aborted", `Cannot ${name}, and nothing was changed: the call was aborted`),
+        );
+      };
+    });
+  }
+}
+
+/**
+ * Decodes a value as UTF-8. Throws `NotText` for invalid bytes, because replacing them with U+FFFD would corrupt the
+ * value when `update` writes it back.
+ */
+export function exactText(value: Bytes): string {
+  const text = fromUtf8Strict(value);
+  if (text !== undefined) return text;
+  const why = "the present value is not UTF-8 text; use updateBytes for it";
+  throw new KVError("refused", "NotText", `Cannot update, and nothing was changed: ${why}`);
+}
+
+/**
+ * Varies the pauses between retries. Each pause is a fraction of the longest allowed pause. The next fraction is
+ * `(fraction + goldenRatio) % 1`. This spreads the fractions evenly: 0.62, 0.24, 0.85, 0.47, ...
+ */
+const goldenRatio = 0.618034;
+
+/** Hashes a string to a number from 0 to 1. */
+function placeIn(text: string): number {
+  let place = 0;
+  for (const character of text) place = (place * 31 + character.charCodeAt(0) * goldenRatio) % 1;
+  return place;
+}

@@ -1,0 +1,191 @@
+import type { Transaction as WireTransaction } from "../../kv/transaction/transaction.ts";
+import {
+  decodeTransactionResult,
+  type TransactionResult as WireResult,
+} from "../../kv/transaction/transaction-result.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
+import { shown } from "../arguments/given-options.ts";
+import type { WriteOptions } from "../call-options.ts";
+import { changeOf, type SendChange } from "./change.ts";
+import { Comparison } from "./comparisons.ts";
+import { Operation, type ResultContext } from "./operation.ts";
+
+type Operations = readonly Operation<unknown>[];
+
+/** Maps a tuple of operations to the tuple of their result types. */
+export type ResultsOf<Given extends Operations> = {
+  readonly [At in keyof Given]: Given[At] extends Operation<infer Result> ? Result : never;
+};
+
+/** The result of a transaction whose conditions were all true. */
+export interface ThenResult<Then extends Operations> {
+  readonly isTrue: true;
+  /** The revision of the database after the transaction. All changes of the transaction have this revision. */
+  readonly revision: number;
+  /** The results of the operations in `then`. */
+  readonly results: ResultsOf<Then>;
+}
+
+/** The result of a transaction with a condition that was false. */
+export interface ElseResult<Else extends Operations> {
+  readonly isTrue: false;
+  /** The revision of the database after the transaction. All changes of the transaction have this revision. */
+  readonly revision: number;
+  /** The results of the operations in `else`. */
+  readonly results: ResultsOf<Else>;
+}
+
+/** The function that sends a transaction, and its options. Each stage of the transaction builder passes them on. */
+interface Origin {
+  readonly send: SendChange;
+  readonly options: WriteOptions;
+}
+
+interface Parts extends Origin {
+  readonly comparisons: readonly Comparison[];
+  readonly ifTrue: Operations;
+  readonly ifFalse: Operations;
+}
+
+/** The empty builder that `client.transaction()` returns. Continue with `if` or `then`. */
+export class NewTransaction {
+  readonly #origin: Origin;
+
+  constructor(send: SendChange, options: WriteOptions = {}) {
+    this.#origin = { send, options };
+  }
+
+  /** Adds conditions. The servers evaluate them before they run any operation of the transaction. */
+  if(...comparisons: readonly Comparison[]): ConditionalTransaction {
+    for (const given of comparisons)
+      if (!(given instanceof Comparison)) throw notA("a condition", given, 'compare.valueOf("a").is("1")');
+    return new ConditionalTransaction(this.#origin, comparisons);
+  }
+
+  /** Adds the operations. They run in order, and each one sees the effects of the earlier ones. */
+  // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
+  then<Then extends Operations>(...operations: Then): ReadyTransaction<ThenResult<Then>> {
+    const ifTrue = checkOperations(operations);
+    return new ReadyTransaction({ ...this.#origin, comparisons: [], ifTrue, ifFalse: [] });
+  }
+}
+
+/** The transaction builder after `if`. It cannot run until `then` adds the operations. */
+export class ConditionalTransaction {
+  readonly #origin: Origin;
+  readonly #comparisons: readonly Comparison[];
+
+  constructor(origin: Origin, comparisons: readonly Comparison[]) {
+    this.#origin = origin;
+    this.#comparisons = comparisons;
+  }
+
+  /**
+   * Adds the operations that run when all conditions are true. They run in order, and each one sees the effects of the
+   * earlier ones. The list of operations may be empty.
+   */
+  // biome-ignore lint/suspicious/noThenProperty: `then` is the natural name after `if`. `await` gets a TypeError.
+  then<Then extends Operations>(...operations: Then): CompleteTransaction<Then> {
+    const comparisons = this.#comparisons;
+    return new CompleteTransaction({
+      ...this.#origin,
+      comparisons,
+      ifTrue: checkOperations(operations),
+      ifFalse: [],
+    });
+  }
+}
+
+/**
+ * A transaction that can run. `await` runs it, and so does `run`. It runs only once: a second `await` gets the same
+ * result.
+ */
+export class ReadyTransaction<Result> implements PromiseLike<Result> {
+  protected readonly parts: Parts;
+  #result: Promise<Result> | undefined;
+
+  constructor(parts: Parts) {
+    this.parts = parts;
+  }
+
+  /** Runs the transaction, and otherwise behaves like `Promise.then`. `await` calls this method. */
+  // biome-ignore lint/suspicious/noThenProperty: `await` has to run the transaction.
+  then<Next = Result, Other = never>(
+    fulfilled?: ((result: Result) => Next | PromiseLike<Next>) | null,
+    rejected?: ((error: unknown) => Other | PromiseLike<Other>) | null,
+  ): Promise<Next | Other> {
+    if (fulfilled instanceof Operation)
+      throw new TypeError("Cannot add operations with a second then: give all of them to the first one");
+    return this.run().then(fulfilled, rejected);
+  }
+
+  /**
+   * Runs the transaction. It enters the write queue before `run` returns, so this client's later writes are applied after
+   * it. Rejects with a KVError as `put` does.
+   */
+  run(options: WriteOptions = {}): Promise<Result> {
+    this.#result ??= this.#run(options);
+    return this.#result;
+  }
+
+  async #run(options: WriteOptions): Promise<Result> {
+    const { asked } = this;
+    const read = (payload: ByteReader, { revision, wallMs }: AnswerHead) =>
+      this.resultOf(decodeTransactionResult(payload, asked), { source: payload.source, revision, wallMs });
+    return this.parts.send("run the transaction", changeOf(asked), read, {
+      ...this.parts.options,
+      ...options,
+    });
+  }
+
+  /** Whether the transaction may run only while a lock is held (the option `whileHeld`). */
+  get needsLock(): boolean {
+    return this.parts.options.whileHeld !== undefined;
+  }
+
+  /** The transaction in the form that is sent to the servers. */
+  get asked(): WireTransaction {
+    const { comparisons, ifTrue, ifFalse } = this.parts;
+    return {
+      continuesAfterFailure: false,
+      comparisons: comparisons.map((comparison) => comparison.asked),
+      ifTrue: ifTrue.map((operation) => operation.asked),
+      ifFalse: ifFalse.map((operation) => operation.asked),
+    };
+  }
+
+  resultOf({ isTrue, results }: WireResult, context: ResultContext): Result {
+    const operations = isTrue ? this.parts.ifTrue : this.parts.ifFalse;
+    const { revision } = context;
+    return {
+      isTrue,
+      revision,
+      results: operations.map((operation, at) => operation.resultOf(results[at]!, context)),
+    } as Result;
+  }
+}
+
+/** The transaction builder after `if` and `then`. Await it to run it, or add `else` first. */
+export class CompleteTransaction<Then extends Operations> extends ReadyTransaction<
+  ThenResult<Then> | ElseResult<readonly []>
+> {
+  /** Adds the operations that run when a condition is false. */
+  else<Else extends Operations>(...operations: Else): ReadyTransaction<ThenResult<Then> | ElseResult<Else>> {
+    return new ReadyTransaction({ ...this.parts, ifFalse: checkOperations(operations) });
+  }
+}
+
+function checkOperations<Given extends Operations>(operations: Given): Given {
+  for (const given of operations)
+    if (!(given instanceof Operation)) throw notA("an operation", given, 'operations.put("a", "1")');
+  return operations;
+}
+
+function notA(what: string, given: unknown, example: string): TypeError {
+  const found = typeof given === "function" ? "a function" : shown(given);
+  return new TypeError(
+    `Cannot make the transaction: found ${found}, wanted ${what}, for example ${example}; await a transaction only ` +
+      "after its operations were added with then",
+  );
+}

@@ -1,0 +1,437 @@
+import type { Clock, Timer } from "../../env/clock.ts";
+import type { ByteWriter } from "../../lib/codec.ts";
+import { LinkedList } from "../../lib/linked-list.ts";
+import type { ClientEnd } from "../../rpc/client-end.ts";
+import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
+import {
+  attemptTimeoutMs,
+  inFlightBytesMax,
+  inFlightMax,
+  lastMomentMs,
+  noneAsked,
+  sessionIdleMsMax,
+} from "../client-limits.ts";
+import { DeadlineTimer } from "../deadline-timer.ts";
+import { failureOf, KVError } from "../kv-error.ts";
+import type { Failure, Reply } from "../leader/call-reply.ts";
+import type { LeaderSearch } from "../leader/leader-search.ts";
+import { encodeChange, sizeOf } from "./change.ts";
+import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
+
+/** Lets the client estimate the cluster's time (its lease clock): it was `timeMs` at the local monotonic time `atMs`. */
+interface LeaseTimeReading {
+  readonly timeMs: number;
+  readonly atMs: number;
+}
+
+export interface WriteRequest extends Pick<Write, "name" | "change" | "read" | "resolve" | "reject"> {
+  readonly timeoutMs: number;
+}
+
+export interface WriteQueueOptions {
+  readonly clock: Clock;
+  readonly search: LeaderSearch;
+  /** Returns a unique name for a new session. */
+  readonly newName: () => string;
+}
+
+/**
+ * The writes of one client. Each write is applied at most once, however often it is sent, and the writes are applied in
+ * the order of the calls.
+ *
+ * The queue sends its writes one after the other to the server that seems to lead, without waiting for the answers. When
+ * an attempt fails and may be repeated, a new round begins: the queue sends all writes again, in the same order and with
+ * unchanged sequence numbers.
+ *
+ * Each write belongs to a session: a series of writes with the numbers 1, 2, 3 and so on. The servers apply the writes of
+ * a session only in this order. A write that fails without reaching the Raft log leaves a gap in the numbers, which would
+ * block all later writes. The queue therefore moves the later writes to a new session.
+ */
+export class WriteQueue {
+  readonly #options: WriteQueueOptions;
+  /**
+   * The pending writes, in call order. They may belong to several sessions, one session after the other. Writes that were
+   * never sent come last. The servers keep the order only within a session, so only the first session's writes are sent.
+   */
+  readonly #queue = new LinkedList<Write>();
+  /**
+   * The cursor in `#queue`: the next write to send. All writes before it have been sent. A retryable failure resets it to
+   * the head of the queue, so that all writes are resent in order.
+   */
+  #unsent: Write | undefined;
+  /** The session that new writes join. Undefined if the next write must open a new one. */
+  #session: Session | undefined;
+  #round = 1;
+  /**
+   * The cluster's time, as the leader reported it in an `ErrSessionEnded` reply. After that reply the client needs a new
+   * session, and computes the session's start time from this value.
+   */
+  #leaderTime: LeaseTimeReading | undefined;
+  /**
+   * The latest reading of the cluster's clock for leases, as reported by a server. A new session needs a creation time on
+   * that clock. To estimate it, the client adds the time that has passed since the reading.
+   */
+  #newestTime: LeaseTimeReading | undefined;
+  /** The number of sent writes that wait for a reply. It restarts at 0 when the queue begins to resend all writes. */
+  #inFlight = 0;
+  #inFlightBytes = 0;
+  /**
+   * How many writes may be in flight now. A permanent refusal sets this limit to 1, and each answer raises it by 1.
+   *
+   * A refused write leaves a gap in the sequence numbers, so the queue must resend all later writes. With a low limit, there
+   * is little to resend after the next refusal.
+   */
+  #window = inFlightMax;
+  #pause: Timer | undefined;
+  readonly #deadline: DeadlineTimer;
+  #lastFailure = noneAsked;
+  #isClosed = false;
+  readonly #sender: Sender;
+
+  constructor(options: WriteQueueOptions) {
+    this.#options = options;
+    this.#deadline = new DeadlineTimer(options.clock, () => this.#expired());
+    this.#sender = {
+      clock: options.clock,
+      encode: (body, attempt) => this.#encode(body, attempt),
+      settled: (attempt, reply) => this.#settled(attempt, reply),
+    };
+  }
+
+  /**
+   * Adds a write to the queue. Calls `resolve` when the servers have applied the write, or `reject` with a KVError.
+   * `asked.change` must not be modified while the write is pending. Returns a handle to pass to `abort`.
+   */
+  write(asked: WriteRequest): Write | undefined {
+    const { name, timeoutMs, reject } = asked;
+    if (this.#isClosed) {
+      reject(new KVError("not-done", "Closed", `Cannot ${name}: the client is closed`));
+      return undefined;
+    }
+    const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
+    const write = newWrite(asked, deadlineMs);
+    this.#queue.add(write);
+    this.#unsent ??= write;
+    this.#deadline.watch(deadlineMs);
+    this.#pump();
+    return write;
+  }
+
+  /**
+   * Rejects a write that the program no longer waits for. If the write was sent, the servers may still apply it. If it
+   * still waits for a connection, it is never sent.
+   */
+  abort(write: Write | undefined): void {
+    if (write === undefined || write.isAbandoned || !write.isListed) return;
+    this.#end(write, "Aborted", "the call was aborted");
+    this.#dropAbandoned();
+    this.#pump();
+  }
+
+  /** Rejects all writes in the queue. */
+  close(): void {
+    this.#isClosed = true;
+    this.#pause?.cancel();
+    this.#deadline.stop();
+    for (const write of this.#queue) {
+      giveUp(write, "Closed", "the client was closed");
+      this.#remove(write);
+    }
+  }
+
+  /**
+   * Sends the queued writes in order, starting at `#unsent`. Stops when too many writes or bytes wait for an answer. A write
+   * of a new session also waits until all writes of the previous session have left the queue.
+   */
+  #pump(): void {
+    if (this.#pause !== undefined || this.#isClosed) return;
+    while (this.#unsent !== undefined && this.#inFlight < this.#window) {
+      const write = this.#unsent;
+      if (this.#inFlight > 0 && this.#inFlightBytes + sizeOf(write.change) > inFlightBytesMax) return;
+      const { first } = this.#queue;
+      if (write !== first && (write.session ?? this.#session) !== first?.session) return;
+      this.#unsent = write.next;
+      this.#send(write);
+    }
+  }
+
+  #send(write: Write): void {
+    const { clock, search } = this.#options;
+    const session = this.#join(write);
+    const end = search.current;
+    this.#inFlight++;
+    this.#inFlightBytes += sizeOf(write.change);
+    const leftMs = write.isAbandoned ? attemptTimeoutMs : write.deadlineMs - clock.monotonicMs();
+    const timeoutMs = Math.max(1, Math.min(attemptTimeoutMs, leftMs));
+    end.request(new Attempt(this.#sender, write, { session, end, round: this.#round, timeoutMs }));
+  }
+
+  #encode(body: ByteWriter, attempt: Attempt): void {
+    const { session, end, timeoutMs } = attempt;
+    session.bornMs ??= this.#bornMs(end);
+    encodeRequestHead(body, timeoutMs, this.#options.search.isDetour ? mayForward : 0);
+    const acknowledged = this.#acknowledged(session);
+    const { name, bornMs } = session;
+    const { change, sequence } = attempt.asked;
+    encodeChange(body, change, { name, sequence, acknowledged, bornMs });
+  }
+
+  /**
+   * Returns the start time for a new session. The servers compare it with the cluster's clock, so the client must estimate
+   * that clock. It takes a time that a server has reported, and adds the ms that have passed since then.
+   *
+   * The best report is the leader's `ErrSessionEnded` reply. Next comes the handshake on `end`, then the last report used.
+   */
+  #bornMs(end: ClientEnd): number {
+    const leaderTime = this.#leaderTime;
+    this.#leaderTime = undefined;
+    const [nowMs, helloMs] = [this.#options.clock.monotonicMs(), end.serverTimeMs];
+    if (leaderTime !== undefined) this.#newestTime = leaderTime;
+    else if (helloMs > 0) this.#newestTime = { timeMs: helloMs, atMs: nowMs };
+    // No server has reported the cluster's time yet. Use 0 as the session's creation time. The leader then refuses the
+    // session as too old, and its reply contains the right time.
+    if (this.#newestTime === undefined) return 0;
+    return this.#newestTime.timeMs + Math.floor(nowMs - this.#newestTime.atMs);
+  }
+
+  /** Returns the write's session. If it has none yet, assigns the current session and the next sequence number. */
+  #join(write: Write): Session {
+    if (write.session !== undefined) return write.session;
+    const { clock, newName } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const isFirst = write === this.#queue.first;
+    if (isFirst && this.#session !== undefined && nowMs - this.#session.usedAtMs > sessionIdleMsMax)
+      this.#session = undefined;
+    this.#session ??= { name: newName(), bornMs: undefined, nextSequence: 1, usedAtMs: nowMs };
+    this.#session.usedAtMs = nowMs;
+    write.session = this.#session;
+    write.sequence = this.#session.nextSequence++;
+    return this.#session;
+  }
+
+  /**
+   * Returns a sequence number, or 0. The client will never retry the session's writes up to this number. So the servers may
+   * discard the results that they keep for such retries.
+   */
+  #acknowledged(session: Session): number {
+    const oldest = this.#queue.first;
+    return oldest?.session === session ? oldest.sequence - 1 : 0;
+  }
+
+  #settled(attempt: Attempt, reply: Reply<unknown>): void {
+    const { asked: write, session, end, round } = attempt;
+    if (round === this.#round) {
+      this.#inFlight--;
+      this.#inFlightBytes -= sizeOf(write.change);
+    }
+    if (!write.isListed || write.session !== session) return this.#pump();
+    if (reply.kind === "answer") {
+      if (this.#window < inFlightMax) this.#window++;
+      this.#options.search.found(end);
+      if (!write.isAbandoned) answer(write, reply);
+      this.#remove(write);
+      this.#dropAbandoned();
+      return this.#pump();
+    }
+    if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
+    // Each time the queue resends all writes, a new round begins. So a failure from an older round needs no further retry.
+    if (round !== this.#round) return;
+    // Error messages quote `#lastFailure`. An attempt with very little time can time out even on a healthy server. Such a
+    // timeout explains nothing, so record it only if no other failure is known.
+    const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
+    if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
+    if (reply.retryable) return this.#nextRound(attempt, reply);
+    if (reply.code === "ErrSessionEnded") this.#sessionEnded(write, attempt, reply);
+    else this.#refused(write, reply);
+    this.#pump();
+  }
+
+  /**
+   * After a retryable failure, picks the next server, backs off, and resends all queued writes. A late answer to an
+   * earlier attempt still completes its write.
+   */
+  #nextRound({ end, timeoutMs }: Attempt, failure: Failure): void {
+    const { clock, search } = this.#options;
+    this.#round++;
+    this.#inFlight = 0;
+    this.#inFlightBytes = 0;
+    this.#unsent = this.#queue.first;
+    const waitMs = search.failed(end, failure, timeoutMs, clock.monotonicMs());
+    const closedPorts = search.takeClosedPorts();
+    if (closedPorts !== undefined)
+      for (const write of this.#queue) this.#end(write, "Unreachable", closedPorts);
+    this.#pause?.cancel();
+    this.#pause = clock.after(waitMs, () => {
+      this.#pause = undefined;
+      this.#pump();
+    });
+  }
+
+  /**
+   * Handles the reply `ErrSessionEnded`. Without the session, the servers cannot recognize a retry, and could apply the
+   * write twice. So if the write may have been applied, rejects it with the outcome `unknown`. Otherwise retries it in a new
+   * session.
+   */
+  #sessionEnded(write: Write, attempt: Attempt, failure: Failure): void {
+    const { timeMs } = failure;
+    if (timeMs !== undefined) this.#leaderTime = { timeMs, atMs: this.#options.clock.monotonicMs() };
+    if (mayBeApplied(write)) {
+      giveUp(write, failure.code, "the session ended before the outcome was known");
+      if (this.#session === write.session) this.#session = undefined;
+      this.#remove(write);
+      return this.#dropAbandoned();
+    }
+    const couldNotOpen = write.sequence === 1;
+    this.#renew(write.session!, write.sequence);
+    if (!couldNotOpen) return;
+    // A new session carries its creation time, which the client estimates on the cluster's clock. The leader has refused
+    // that time, so forget the estimate. If the refusal lacks the correct time, reconnect to get it from the handshake.
+    this.#newestTime = undefined;
+    if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
+    this.#nextRound(attempt, failure);
+  }
+
+  /** Rejects and removes a write after a refusal that cannot be retried, for example `ErrTooLarge`. */
+  #refused(write: Write, failure: Failure): void {
+    this.#window = 1;
+    const session = write.session!;
+    this.#remove(write);
+    if (!mayBeApplied(write)) {
+      if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
+      return this.#renew(session, write.sequence);
+    }
+    // The server refused this attempt, but the write may still be in the log, because the client has sent it before.
+    // For example, it may have reached a server with higher limits. So reject the write with the outcome `unknown`.
+    // Do the same for every other write of this session that may have been applied.
+    giveUp(write, failure.code, failure.text);
+    for (const other of this.#queue) {
+      if (other.session !== session || !mayBeApplied(other)) continue;
+      giveUp(other, failure.code, "an earlier write was refused, and its outcome is unknown");
+      this.#remove(other);
+    }
+    this.#renew(session, 0);
+  }
+
+  /**
+   * Moves the writes of `session` with `sequence >= from` to a new session, in order. Drops a write if its promise is
+   * already rejected. Call this only if the servers have not applied these writes in the old session, and never will.
+   */
+  #renew(session: Session, from: number): void {
+    if (this.#session === session) this.#session = undefined;
+    let first: Write | undefined;
+    // The moved writes must be sent again. Sending continues at the cursor `#unsent`, so rewind it to the first moved write.
+    // If the cursor has not passed that write yet (`isUnsentBefore`), leave it unchanged.
+    let isUnsentBefore = false;
+    for (const write of this.#queue) {
+      isUnsentBefore ||= first === undefined && write === this.#unsent;
+      if (write.session === undefined) break;
+      if (write.session !== session || write.sequence < from) continue;
+      if (write.isAbandoned) this.#remove(write);
+      else {
+        startAnew(write);
+        first ??= write;
+      }
+    }
+    if (first !== undefined && !isUnsentBefore) this.#unsent = first;
+  }
+
+  #remove(write: Write): void {
+    if (this.#unsent === write) this.#unsent = write.next;
+    this.#queue.remove(write);
+  }
+
+  /**
+   * Empties the queue if it holds only abandoned writes. The next write then opens a new session.
+   *
+   * A write is abandoned when its caller already got the outcome `unknown`, for example after a timeout. The queue still
+   * resends such a write, but only because a gap in the sequence numbers would block later writes.
+   */
+  #dropAbandoned(): void {
+    if (this.#queue.first?.isAbandoned !== true) return;
+    for (const write of this.#queue) if (!write.isAbandoned) return;
+    for (const write of this.#queue) this.#remove(write);
+    this.#session = undefined;
+  }
+
+  /** Rejects the writes whose deadline has passed, and sets the timer for the next deadline. */
+  #expired(): void {
+    this.#expire(this.#options.clock.monotonicMs());
+    let earliestMs = Number.POSITIVE_INFINITY;
+    for (const write of this.#queue)
+      if (!write.isAbandoned) earliestMs = Math.min(earliestMs, write.deadlineMs);
+    this.#deadline.watch(earliestMs);
+    this.#pump();
+  }
+
+  #expire(nowMs: number): void {
+    const why = this.#options.search.report ?? this.#lastFailure;
+    for (const write of this.#queue)
+      if (!write.isAbandoned && write.deadlineMs <= nowMs) this.#end(write, "Deadline", why);
+    this.#dropAbandoned();
+  }
+
+  /**
+   * Rejects a write's promise. If the write may have reached the Raft log, the client still keeps sending it. The servers
+   * apply a session's writes strictly in order, so one missing write would block all later ones.
+   */
+  #end(write: Write, code: string, why: string): void {
+    giveUp(write, code, why);
+    if (mayBeApplied(write)) write.isAbandoned = true;
+    else {
+      this.#remove(write);
+      if (write.session !== undefined) this.#renew(write.session, write.sequence);
+    }
+  }
+}
+
+function newWrite({ name, change, read, resolve, reject }: WriteRequest, deadlineMs: number): Write {
+  return {
+    name,
+    change,
+    deadlineMs,
+    read,
+    resolve,
+    reject,
+    session: undefined,
+    sequence: 0,
+    openAttempts: 0,
+    isAbandoned: false,
+    previous: undefined,
+    next: undefined,
+    isListed: false,
+  };
+}
+
+function startAnew(write: Write): void {
+  write.session = undefined;
+  write.sequence = 0;
+  write.openAttempts = 0;
+}
+
+/**
+ * Whether the servers may have applied the write, or may still do so. If the client opened the session without knowing the
+ * cluster's time, `bornMs` is 0. The servers refuse all writes of such a session.
+ */
+function mayBeApplied({ openAttempts, session }: Write): boolean {
+  return openAttempts > 0 && session?.bornMs !== 0;
+}
+
+/** Resolves or rejects the promise of a write, according to the status in the server's answer. */
+function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
+  if (reply.status === "OK") resolve(reply.payload);
+  else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
+  // `ErrResultGone`: an earlier attempt applied the write, but the servers do not have its results any more. If the caller
+  // needs only the revision, this is a success.
+  else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
+    resolve(reply.revision);
+  else reject(failureOf(name, reply.status, reply.reason));
+}
+
+/** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */
+function giveUp(write: Write, code: string, why: string): void {
+  if (write.isAbandoned) return;
+  const { name, reject } = write;
+  if (mayBeApplied(write))
+    reject(new KVError("unknown", code, `The outcome of the attempt to ${name} is unknown: ${why}`));
+  else reject(new KVError("not-done", code, `Cannot ${name}, and nothing was changed: ${why}`));
+}

@@ -1,0 +1,27 @@
+import type { Bytes } from "../../lib/bytes.ts";
+
+/** A secret key for HMAC-SHA-256 (RFC 2104). It is kept in a private field, so logging this object does not reveal it. */
+export class HmacKey {
+  readonly #secret: Bytes;
+
+  constructor(secret: Bytes) {
+    this.#secret = secret;
+  }
+
+  sign(message: Bytes): Bytes {
+    return new Bun.CryptoHasher("sha256", this.#secret).update(message).digest();
+  }
+
+  hasSigned(message: Bytes, proof: Bytes): boolean {
+    return isSameSecret(this.sign(message), proof);
+  }
+
+  hasSecret(secret: Bytes): boolean {
+    return isSameSecret(this.#secret, secret);
+  }
+}
+
+/** Compares two secrets in constant time. Uses Bun's global `crypto`, to avoid loading node:crypto. */
+function isSameSecret(one: Bytes, other: Bytes): boolean {
+  return one.length === other.length && crypto.timingSafeEqual(one, other);
+}

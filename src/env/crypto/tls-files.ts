@@ -1,0 +1,168 @@
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { readGivenFile } from "../disk/read-given-file.ts";
+import { ParsedCertificate, pemBlocks } from "./parsed-certificate.ts";
+import type { Certificate, ClientAuth, ReloadableTls, TlsContext } from "./tls.ts";
+import { nodeCrypto, nodeTls } from "./tls-modules.ts";
+
+const nouns = { cert: "certificate", key: "private key", ca: "CA", crl: "revocation list" } as const;
+type Part = keyof typeof nouns;
+const parts = Object.keys(nouns) as Part[];
+type Texts = { readonly [Key in Part]?: string };
+
+/** The TLS settings to load. `cert`, `key`, `ca` and `crl` are each the path of a PEM file, or the PEM text itself. */
+export type TlsSources = { readonly [Key in Part]?: string | Bytes | undefined } & {
+  readonly clientAuth?: ClientAuth;
+  readonly insecureSkipVerify?: boolean | undefined;
+};
+
+/** The maximum size of a PEM file in bytes: enough for a revocation list of 50,000 certificates. */
+export const pemBytesMax = 4 * 1024 * 1024;
+
+/** The cipher suites for TLS 1.2: only those with forward secrecy and authenticated encryption, as in TLS 1.3. */
+const ciphers = ["AES128-GCM-SHA256", "AES256-GCM-SHA384", "CHACHA20-POLY1305"]
+  .flatMap((cipher) => [`ECDHE-ECDSA-${cipher}`, `ECDHE-RSA-${cipher}`])
+  .join(":");
+
+/** Loads a `TlsContext` from PEM files. `reload` replaces it if the files have changed. */
+export class TlsFiles implements ReloadableTls {
+  context: TlsContext;
+  /** The PEM files and TLS settings to load. A change takes effect at the next `reload`. */
+  sources: TlsSources;
+  readonly #problemOf: (own: Certificate) => string | undefined;
+  readonly #listeners: (() => void)[] = [];
+  #texts: Texts;
+  /** A cache for `isWithdrawn`: the certificate revocation lists, decoded from PEM and concatenated. Filled on first use. */
+  #revoked: Buffer | undefined;
+
+  /**
+   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of the local
+   * certificate, also after a reload. It returns an error text, or undefined to accept the certificate.
+   */
+  constructor(sources: TlsSources, problemOf: (own: Certificate) => string | undefined = () => undefined) {
+    this.sources = sources;
+    this.#problemOf = problemOf;
+    this.#texts = this.#read();
+    this.context = this.#contextOf(this.#texts);
+  }
+
+  /**
+   * Rereads the PEM files, and returns whether they have changed. If one is unusable, throws and keeps the old `context`.
+   */
+  reload(): boolean {
+    const texts = this.#read();
+    const isSameRule = (this.sources.clientAuth ?? "none") === this.context.clientAuth;
+    if (isSameRule && parts.every((part) => texts[part] === this.#texts[part])) return false;
+    this.context = this.#contextOf(texts);
+    this.#texts = texts;
+    this.#revoked = undefined;
+    for (const run of this.#listeners) run();
+    return true;
+  }
+
+  onChange(run: () => void): void {
+    this.#listeners.push(run);
+  }
+
+  isWithdrawn(certificate: Certificate): boolean {
+    const { x509, verifiedBy } = certificate as ParsedCertificate;
+    if (verifiedBy === this.context) return false;
+    const { ca = [], crl = [] } = this.context.options;
+    const before = verifiedBy?.options;
+    const hasAllCas = before?.ca?.every((block) => ca.includes(block)) === true;
+    if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
+    const authorities = this.context.authorities as readonly ParsedCertificate[];
+    if (!authorities.some((authority) => x509.checkIssued(authority.x509))) return true;
+    // Instead of parsing the revocation lists, search their bytes for the certificate's serial number. A false match is
+    // harmless: it only forces a reconnect.
+    this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
+    const digits = x509.serialNumber;
+    return this.#revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex"));
+  }
+
+  #read(): Texts {
+    const texts: { [Key in Part]?: string } = {};
+    for (const part of parts) {
+      const source = this.sources[part];
+      if (source === undefined) continue;
+      const path = pathOf(source);
+      const content =
+        path === undefined ? source : this.#attempt(part, () => readGivenFile(path, pemBytesMax));
+      if (content === undefined) throw this.#unusable(part, "there is no such file");
+      texts[part] = typeof content === "string" ? content : fromUtf8(content);
+    }
+    return texts;
+  }
+
+  #contextOf({ cert, key, ca, crl }: Texts): TlsContext {
+    const { clientAuth = "none", insecureSkipVerify = false } = this.sources;
+    const own = this.#ownOf(cert, key);
+    const authorities = ca === undefined ? [] : this.#certificatesOf("ca", ca);
+    const lists = crl === undefined ? undefined : this.#blocksOf("crl", crl, "X509 CRL");
+    if (lists !== undefined) this.#attempt("crl", () => nodeTls().createSecureContext({ crl: lists }));
+    const options: TlsContext["options"] = {
+      ...(cert !== undefined && key !== undefined && { cert, key }),
+      ...(ca !== undefined && { ca: pemBlocks(ca, "CERTIFICATE") }),
+      ...(lists && { crl: lists }),
+      requestCert: clientAuth !== "none",
+      minVersion: "TLSv1.2",
+      ciphers,
+      // Disable TLS session tickets: a resumed session would skip verifying a certificate that may have expired since.
+      secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
+    };
+    const secureContext = this.#attempt("cert", () => nodeTls().createSecureContext(options));
+    return { options, secureContext, clientAuth, insecureSkipVerify, own, authorities };
+  }
+
+  #ownOf(cert: string | undefined, key: string | undefined): Certificate | undefined {
+    if (cert === undefined && key === undefined) return undefined;
+    if (cert === undefined) throw this.#unusable("key", "its certificate is missing; give both");
+    if (key === undefined) throw this.#unusable("cert", "its private key is missing; give both");
+    const own = this.#certificatesOf("cert", cert)[0]!;
+    if (!key.includes("PRIVATE KEY-----") || key.includes("ENCRYPTED"))
+      throw this.#unusable("key", "wanted a PEM block PRIVATE KEY without a passphrase");
+    if (!this.#attempt("key", () => own.x509.checkPrivateKey(nodeCrypto().createPrivateKey(key))))
+      throw this.#unusable("key", `it does not belong to ${this.#titleOf("cert")}`);
+    const problem = this.#problemOf(own);
+    if (problem !== undefined) throw this.#unusable("cert", problem);
+    return own;
+  }
+
+  #certificatesOf(part: Part, text: string): ParsedCertificate[] {
+    const { X509Certificate } = nodeCrypto();
+    return this.#blocksOf(part, text, "CERTIFICATE").map((block) =>
+      this.#attempt(part, () => new ParsedCertificate(new X509Certificate(block))),
+    );
+  }
+
+  #blocksOf(part: Part, text: string, label: string): string[] {
+    const blocks = pemBlocks(text, label);
+    if (blocks.length > 0) return blocks;
+    throw this.#unusable(part, `wanted complete PEM blocks that begin with -----BEGIN ${label}-----`);
+  }
+
+  #attempt<T>(part: Part, run: () => T): T {
+    try {
+      return run();
+    } catch (error) {
+      throw this.#unusable(part, messageOf(error).replace(/^Cannot read ".*?": /, ""));
+    }
+  }
+
+  #unusable(part: Part, why: string): KvraftError {
+    return new KvraftError("CONFIG", `Cannot use ${this.#titleOf(part)}: ${why}`);
+  }
+
+  #titleOf(part: Part): string {
+    const path = pathOf(this.sources[part]);
+    return path === undefined ? `the given ${nouns[part]}` : `the ${nouns[part]} ${JSON.stringify(path)}`;
+  }
+}
+
+/**
+ * Returns `source` if it is a file path, otherwise undefined. Anything that looks like PEM or long base64 is not treated as
+ * a path, so that an error message cannot print a private key as a file name.
+ */
+function pathOf(source: string | Bytes | undefined): string | undefined {
+  return typeof source === "string" && !/-----|\n|^[\w+/=]{150,}$/.test(source) ? source : undefined;
+}

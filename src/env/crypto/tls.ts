@@ -1,0 +1,93 @@
+/** Types for TLS. They do not depend on Bun's or Node.js's type declarations, so any code can import them. */
+import type { Bytes } from "../../lib/bytes.ts";
+
+/** Whether a TLS listener asks clients for a certificate, and whether they must present one. */
+export type ClientAuth = "none" | "optional" | "required";
+
+/** An X.509 certificate. */
+export interface Certificate {
+  /** The common name (CN) of the subject. Undefined unless the subject has exactly one. */
+  readonly name: string | undefined;
+  /** The host names and IP addresses for which the certificate was issued, to show in log and error messages. */
+  readonly hosts: readonly string[];
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+  /** Whether the certificate may be used as a TLS server certificate. */
+  readonly isForServers: boolean;
+  /**
+   * Whether a member may use the certificate. It must name a host, and list both usages, serverAuth and clientAuth. A
+   * certificate that lists no usage does not count, because many tools make the certificates of clients that way.
+   */
+  readonly isForMembers: boolean;
+  /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */
+  covers(name: string): boolean;
+}
+
+/** The certificates and settings for one side of a TLS connection. Immutable: a reload creates a new object. */
+export interface TlsContext {
+  /** The certificates, private key and protocol settings, as options for node:tls. */
+  readonly options: {
+    readonly cert?: string;
+    readonly key?: string;
+    readonly ca?: string[];
+    readonly crl?: string[];
+    readonly requestCert: boolean;
+    readonly minVersion: "TLSv1.2";
+    readonly ciphers: string;
+    readonly secureOptions: number;
+  };
+  /** The result of `createSecureContext` of node:tls. All connections share it, so the PEM texts are parsed once. */
+  readonly secureContext: { readonly context: unknown };
+  readonly clientAuth: ClientAuth;
+  /** If true, outgoing connections do not verify the server's certificate. */
+  readonly insecureSkipVerify: boolean;
+  /** Our own certificate, which is presented to the peer in the handshake. */
+  readonly own: Certificate | undefined;
+  readonly authorities: readonly Certificate[];
+}
+
+/** A `TlsContext` that is replaced when its files change. */
+export interface ReloadableTls {
+  /** The current TLS certificates and settings, to use for new connections. */
+  readonly context: TlsContext;
+  /** Calls `run` each time `context` has been replaced. */
+  onChange(run: () => void): void;
+  /**
+   * Whether a peer's certificate may have been revoked, or its CA removed, since the handshake. If so, close the
+   * connection. A false positive is harmless: the peer reconnects, and the new handshake verifies the certificate.
+   */
+  isWithdrawn(certificate: Certificate): boolean;
+}
+
+/**
+ * Why an outgoing TLS handshake failed. `isRefusal` is true for a certificate or protocol error, and false for a lost
+ * connection.
+ */
+export interface HandshakeFailure {
+  readonly text: string;
+  readonly isRefusal: boolean;
+}
+
+/** How many bytes of a new connection `beginsTls` needs to recognize a TLS handshake. */
+export const tlsStartBytes = 3;
+
+/**
+ * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). A kvraft handshake never starts with these bytes:
+ * they would announce a frame of over 65,536 bytes, which is too long for a handshake.
+ */
+export function beginsTls(bytes: Bytes): boolean {
+  return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;
+}
+
+/**
+ * Rechecks the peer's certificate on an open connection after the TLS files were reloaded. Returns the reason to close the
+ * connection, or undefined if it may stay open.
+ */
+export function problemOfTrust(
+  files: ReloadableTls | undefined,
+  certificate: Certificate | undefined,
+): string | undefined {
+  if (certificate === undefined)
+    return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
+  return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
+}

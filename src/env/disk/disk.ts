@@ -1,0 +1,68 @@
+import type { Bytes } from "../../lib/bytes.ts";
+
+/**
+ * The file system interface. A crash may undo all or part of an unsynced write. It may also undo creating, renaming or
+ * deleting a file, until the file's folder is synced.
+ *
+ * Every failure is a KvraftError (IO_ERROR, NO_SPACE or NOT_FOUND) whose message names the action and the path.
+ */
+export interface Disk {
+  /**
+   * Creates the folder and its missing parents, and makes them durable. An existing folder is not an error, and keeps its
+   * permissions. If `access` is "private", new folders get mode 0700.
+   */
+  createFolder(path: string, access?: "private"): void;
+  /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
+  list(path: string): string[];
+  exists(path: string): boolean;
+  /** Returns the whole content of a small file, or undefined when the file does not exist. */
+  read(path: string): Bytes | undefined;
+  /**
+   * Opens a file. The modes:
+   *
+   * - "create": makes a new file for reading and writing. Fails when the file exists.
+   * - "write": opens an existing file for reading and writing.
+   * - "read": opens an existing file for reading only.
+   */
+  open(path: string, mode: "create" | "write" | "read"): DiskFile;
+  /** Renames a file. The new name is durable only after `syncFolder`. */
+  rename(from: string, to: string): void;
+  /**
+   * Removes a file. A missing file is not an error. The removal is durable only after `syncFolder`. If `freeing` is "soon",
+   * the file disappears at once, but its disk space may be freed in the background, because that is slow.
+   */
+  remove(path: string, freeing?: "now" | "soon"): void;
+  /** Makes all new names, renames and removals in this folder durable. */
+  syncFolder(path: string): void;
+  /**
+   * Locks a file until `release` is called or the process exits. Returns undefined if the file is already locked. Throws if
+   * the file cannot be locked reliably: it is not writable, is a link, or lies on a read-only disk.
+   */
+  lock(path: string): DiskLock | undefined;
+}
+
+export interface DiskFile {
+  /** Returns the current size of the file in bytes. */
+  size(): number;
+  /** Returns `length` bytes from `offset` on, or fewer at the end of the file. */
+  read(offset: number, length: number): Bytes;
+  /** Writes all bytes at the offset. They are durable only after `sync`. */
+  write(offset: number, bytes: Bytes): void;
+  sync(): void;
+  /**
+   * Syncs without blocking the event loop. All bytes that were written before the call are durable when `done` runs
+   * without an error. `done` never runs before this method returns.
+   */
+  beginSync(done: (error?: Error) => void): void;
+  /**
+   * Writes all bytes at the offset, without blocking the event loop. They are durable when `done` runs without an
+   * error. The caller must not change `bytes` before `done` runs. `done` never runs before this method returns.
+   */
+  writeDurably(offset: number, bytes: Bytes, done: (error?: Error) => void): void;
+  /** Closes the file. If a write or a sync is in progress, the file stays open until that has ended. */
+  close(): void;
+}
+
+export interface DiskLock {
+  release(): void;
+}

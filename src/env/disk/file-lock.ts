@@ -1,0 +1,129 @@
+/**
+ * Locks a file for one process. The lock is an SQLite transaction (`begin exclusive`) on the file. The operating system
+ * releases the lock when the process ends, also after a crash.
+ *
+ * Without write permission, SQLite opens a file read-only, and `begin exclusive` succeeds without locking anything. To catch
+ * this, `lockFile` checks the file before locking, and afterwards verifies that a second connection is refused.
+ */
+import { Database } from "bun:sqlite";
+import * as fs from "node:fs";
+import { KvraftError } from "../../lib/error.ts";
+import type { DiskLock } from "./disk.ts";
+import { kindOf } from "./file-kind.ts";
+
+/**
+ * The SQLite connections that hold this process's file locks. They are referenced here because garbage collection would
+ * otherwise close them and release the locks.
+ */
+const heldLocks = new Set<Database>();
+
+/**
+ * Locks the file. Returns undefined when this process or another one already holds the lock. Throws a KvraftError
+ * when the file cannot be used as a lock, and passes on the errors of SQLite.
+ */
+export function lockFile(path: string): DiskLock | undefined {
+  const before = fs.lstatSync(path, { throwIfNoEntry: false });
+  if (before !== undefined) {
+    checkKind(path, before);
+    checkRights(path, before);
+  }
+  const database = beginExclusive(path);
+  if (database === undefined) return undefined;
+  heldLocks.add(database);
+  return new FileLock(database);
+}
+
+class FileLock implements DiskLock {
+  readonly #database: Database;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  release(): void {
+    if (!heldLocks.delete(this.#database)) return;
+    this.#database.run("rollback");
+    this.#database.close(true);
+  }
+}
+
+function beginExclusive(path: string): Database | undefined {
+  const database = new Database(path, { readwrite: true, create: true });
+  try {
+    // Keep SQLite's journal in memory. A journal on disk would need space, and the disk may be full.
+    database.run("PRAGMA journal_mode=MEMORY");
+    database.run("begin exclusive");
+    if (!excludesOthers(path))
+      throw unusable(
+        path,
+        "SQLite cannot write to it, so the lock would not exclude other processes",
+        rightsAdvice,
+      );
+    return database;
+  } catch (error) {
+    database.close(true);
+    if (isBusy(error)) return undefined;
+    throw error;
+  }
+}
+
+/**
+ * Returns whether the lock works: a second connection to the file must be refused.
+ *
+ * The test must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
+ * system drops all locks of the process on this file. SQLite keeps its descriptors open until the lock is released.
+ */
+function excludesOthers(path: string): boolean {
+  const probe = new Database(path, { readonly: true });
+  try {
+    probe.run("begin immediate");
+    return false;
+  } catch (error) {
+    if (isBusy(error)) return true;
+    throw error;
+  } finally {
+    probe.close(true);
+  }
+}
+
+/**
+ * Throws unless the lock file is an empty regular file. A symbolic link is rejected because it could be redirected, letting
+ * two servers lock different files for the same folder.
+ */
+function checkKind(path: string, found: fs.Stats): void {
+  if (found.isFile()) {
+    if (found.size === 0) return;
+    throw unusable(path, `it has ${found.size} bytes, and a lock file of kvraft is empty`, removeAdvice);
+  }
+  throw unusable(path, `it is ${kindOf(found)}, and must be an ordinary file`, removeAdvice);
+}
+
+function checkRights(path: string, { uid, mode }: fs.Stats): void {
+  try {
+    fs.accessSync(path, fs.constants.R_OK | fs.constants.W_OK);
+  } catch (error) {
+    const isReadOnlyDisk = (error as { code?: unknown }).code === "EROFS";
+    if (isReadOnlyDisk)
+      throw unusable(
+        path,
+        "its file system is read-only, so the lock would not exclude other processes",
+        "use a copy of the whole folder on a disk that can be written",
+      );
+    const rights = (mode & 0o7777).toString(8).padStart(4, "0");
+    const user = process.geteuid?.() ?? "another one";
+    const found = `it belongs to user ${uid} with mode ${rights}, and this process (user ${user}) may not write it`;
+    throw unusable(path, `${found}, so the lock would not exclude other processes`, rightsAdvice);
+  }
+}
+
+const rightsAdvice =
+  "run as the user that owns the data folder, or give this user the whole folder (chown -R)";
+const removeAdvice = "make sure that no server uses the folder, remove it, and try again";
+
+function unusable(path: string, found: string, advice: string): KvraftError {
+  return new KvraftError("IO_ERROR", `Cannot lock "${path}": ${found}; ${advice}`);
+}
+
+function isBusy(error: unknown): boolean {
+  return (error as { code?: unknown } | undefined)?.code === "SQLITE_BUSY";
+}

@@ -1,0 +1,44 @@
+/**
+ * A second lock for the folder of an embedded database. The file lock (file-lock.ts) alone is fragile: the OS releases it
+ * when the process closes any descriptor of that file, for example while the application copies the folder.
+ *
+ * The second lock is a Linux abstract socket, named after the folder's device and inode. The socket has no file, and
+ * closes when the owning thread exits. Processes in other network namespaces do not see it, so both locks are needed.
+ */
+import { statSync } from "node:fs";
+import { dirname } from "node:path";
+import { codeOf } from "../error-code.ts";
+import { BunDisk } from "./bun-disk.ts";
+import type { DiskLock } from "./disk.ts";
+
+/** A `BunDisk` that locks a folder twice on Linux: with a file lock, and with a socket that is named after the folder. */
+export class ClaimingDisk extends BunDisk {
+  override lock(path: string): DiskLock | undefined {
+    const lock = super.lock(path);
+    if (lock === undefined || process.platform !== "linux") return lock;
+    try {
+      const { dev, ino } = statSync(dirname(path), { bigint: true });
+      const claim = Bun.listen({
+        unix: `\0kvraft-folder-${dev}-${ino}`,
+        socket: { open: (socket) => socket.terminate(), data: () => {} },
+      });
+      claim.unref();
+      heldClaims.add(claim);
+      return {
+        release: () => {
+          if (heldClaims.delete(claim)) claim.stop(true);
+          lock.release();
+        },
+      };
+    } catch (error) {
+      // Only EADDRINUSE means that the folder is in use. On other errors (a sandbox may forbid sockets), rely on the file
+      // lock.
+      if (codeOf(error) !== "EADDRINUSE") return lock;
+      lock.release();
+      return undefined;
+    }
+  }
+}
+
+/** The sockets that serve as folder locks. They are referenced here so that the garbage collector does not close them. */
+const heldClaims = new Set<object>();

@@ -1,0 +1,85 @@
+import * as fs from "node:fs";
+import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import { KvraftError, messageOf } from "../../lib/error.ts";
+import { codeOf } from "../error-code.ts";
+import { kindOf } from "./file-kind.ts";
+
+/** An open file whose path a user has given. */
+export interface GivenFile {
+  readonly descriptor: number;
+  /** The file's size in bytes when it was opened. 0 for a pipe from shell process substitution, `<(command)`. */
+  readonly bytes: number;
+}
+
+/**
+ * Reads a file whose path a user has given. Returns undefined when the file does not exist. Throws a KvraftError:
+ * INVALID_ARGUMENT for a file with more than `bytesMax` bytes, and IO_ERROR for all other problems.
+ */
+export function readGivenFile(path: string, bytesMax: number): Bytes | undefined {
+  const file = openGivenFile(path);
+  if (file === undefined) return undefined;
+  const chunks: Bytes[] = [];
+  let length = 0;
+  for (const chunk of givenFileChunks(path, file)) {
+    length += chunk.length;
+    if (length > bytesMax)
+      throw new KvraftError(
+        "INVALID_ARGUMENT",
+        `Cannot read ${JSON.stringify(path)}: it is longer than ${bytesMax} bytes, the most that is read`,
+      );
+    chunks.push(chunk);
+  }
+  return concatBytes(chunks);
+}
+
+/**
+ * Opens a file whose path a user has given. Returns undefined when the file does not exist. Throws a KvraftError
+ * (IO_ERROR) for all other problems.
+ *
+ * Accepts only regular files and pipes that the shell has already opened, as in `<(command)`. Reading a named pipe or a
+ * device might never finish.
+ */
+export function openGivenFile(path: string): GivenFile | undefined {
+  try {
+    const found = fs.statSync(path);
+    if (!found.isFile() && !(found.isFIFO() && isOpenDescriptor(path)))
+      throw new KvraftError(
+        "IO_ERROR",
+        `Cannot read ${JSON.stringify(path)}: it is ${kindOf(found)}, not an ordinary file`,
+      );
+    return { descriptor: fs.openSync(path, "r"), bytes: found.size };
+  } catch (error) {
+    const code = codeOf(error);
+    if (code === "ENOENT" || code === "ENOTDIR") return undefined;
+    throw failedRead(path, error);
+  }
+}
+
+/** Yields the content of an open file in chunks, and closes the file at the end. Throws a KvraftError (IO_ERROR). */
+export function* givenFileChunks(path: string, { descriptor }: GivenFile): Generator<Bytes> {
+  try {
+    for (;;) {
+      const chunk = new Uint8Array(chunkBytes);
+      const count = fs.readSync(descriptor, chunk);
+      if (count === 0) return;
+      yield chunk.subarray(0, count);
+    }
+  } catch (error) {
+    throw failedRead(path, error);
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
+
+function failedRead(path: string, error: unknown): KvraftError {
+  if (error instanceof KvraftError) return error;
+  return new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${messageOf(error)}`, {
+    cause: error,
+  });
+}
+
+function isOpenDescriptor(path: string): boolean {
+  return path === "/dev/stdin" || /^\/(dev|proc\/self)\/fd\/\d+$/.test(path);
+}
+
+const chunkBytes = 256 * 1024;

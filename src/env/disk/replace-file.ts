@@ -1,0 +1,21 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import type { Disk } from "./disk.ts";
+
+/**
+ * Atomically replaces a small file: a crash leaves either the old or the new content. The new content is durable on return.
+ * A crash may leave the temporary file `<name>.new` behind, which the next call replaces.
+ */
+export function replaceFile(disk: Disk, folder: string, name: string, content: Bytes): void {
+  const path = `${folder}/${name}`;
+  const temporary = `${path}.new`;
+  disk.remove(temporary);
+  const file = disk.open(temporary, "create");
+  try {
+    file.write(0, content);
+    file.sync();
+  } finally {
+    file.close();
+  }
+  disk.rename(temporary, path);
+  disk.syncFolder(folder);
+}

@@ -1,0 +1,106 @@
+import type { Socket as RawSocket, TCPSocketListener } from "bun";
+import { assert } from "../../lib/assert.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { codeOf } from "../error-code.ts";
+import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
+import type { Acceptor, Socket, SocketHandler } from "./net.ts";
+
+/** A port accepts connections for at most this long in one turn of the event loop. It is the time between two heartbeats. */
+const turnMsMax = 50;
+/**
+ * A port accepts this many connections in a turn even if that takes longer, so a slow machine resets no ordinary clients.
+ */
+const turnConnectionsMin = 256;
+/** The wait before the next attempt, when a port cannot be opened again. */
+const retryMs = 100;
+
+/**
+ * A listening TCP port. A flood of connections cannot stop the event loop for long.
+ *
+ * Bun 1.4.5 accepts connections until the kernel's queue is empty, and runs nothing else meanwhile. During a flood the queue
+ * is never empty. Only closing the port ends Bun's loop. So when a turn has taken too long, this class closes the port and
+ * opens it again at once. The kernel then resets the connections that still wait in its queue. Accepted connections stay
+ * open.
+ */
+export class BunAcceptor implements Acceptor {
+  readonly port: number;
+  /** The IP address of the port. Listening on a host name again would block the event loop for a lookup. */
+  readonly #ip: string;
+  readonly #accept: (socket: Socket) => SocketHandler;
+  /** Undefined while the port is closed. */
+  #listener: TCPSocketListener<SocketEvents> | undefined;
+  #retry: Timer | undefined;
+  #turnConnections = 0;
+  #turnStartMs = 0;
+
+  /** Throws a KvraftError (IO_ERROR) when the port cannot be opened. */
+  constructor(host: string, port: number, accept: (socket: Socket) => SocketHandler) {
+    this.#accept = accept;
+    try {
+      this.#listener = this.#listen(host, port);
+    } catch (error) {
+      const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+      throw new KvraftError("IO_ERROR", `Cannot listen on ${address}: ${problemOf(error)}`, { cause: error });
+    }
+    this.port = this.#listener.port;
+    this.#ip = ipOf(this.#listener);
+  }
+
+  close(): void {
+    clearTimeout(this.#retry);
+    this.#listener?.stop();
+    this.#listener = undefined;
+  }
+
+  #listen(hostname: string, port: number): TCPSocketListener<SocketEvents> {
+    const socket = { ...events, open: (raw: RawSocket<SocketEvents>) => this.#opened(raw) };
+    return Bun.listen<SocketEvents>({ hostname, port, allowHalfOpen: true, socket });
+  }
+
+  #opened(raw: RawSocket<SocketEvents>): void {
+    if (this.#turnConnections++ === 0) {
+      this.#turnStartMs = performance.now();
+      setImmediate(this.#endTurn);
+    }
+    new BunSocket(raw).opened(this.#accept);
+    const isTurnOver =
+      this.#turnConnections >= turnConnectionsMin && performance.now() - this.#turnStartMs > turnMsMax;
+    if (isTurnOver && this.#listener !== undefined) this.#reopen();
+  }
+
+  readonly #endTurn = (): void => {
+    this.#turnConnections = 0;
+  };
+
+  #reopen(): void {
+    this.close();
+    try {
+      this.#listener = this.#listen(this.#ip, this.port);
+    } catch {
+      // Another process has taken the port in this moment, or the machine has no file descriptor left.
+      this.#retry = setTimeout(() => this.#reopen(), retryMs);
+    }
+  }
+}
+
+/** Returns the IP address on which `listener` listens. Bun's types lack `getsockname`, which its node:net uses. */
+function ipOf(listener: TCPSocketListener<SocketEvents>): string {
+  const name = { address: "" };
+  assert(
+    "getsockname" in listener && typeof listener.getsockname === "function",
+    "a listener tells its address",
+  );
+  listener.getsockname(name);
+  return name.address;
+}
+
+function problemOf(error: unknown): string {
+  const code = codeOf(error);
+  if (code === "EADDRINUSE")
+    return "the port is in use by another process; stop that process or choose another port";
+  if (code === "EADDRNOTAVAIL")
+    return "this machine has no such address; listen on one of its own, or on all of them (the key listen)";
+  if (code === "EACCES") return "the port needs special rights; choose one of 1024 or higher";
+  if (code === "ERR_OUT_OF_RANGE") return "the port is out of range; choose one from 0 to 65535";
+  return `${code ?? "the host is unknown"}; check that the host is an address of this machine`;
+}

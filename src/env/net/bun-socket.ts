@@ -1,0 +1,224 @@
+import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
+import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
+import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
+import {
+  beginsTls,
+  type Certificate,
+  type HandshakeFailure,
+  type TlsContext,
+  tlsStartBytes,
+} from "../crypto/tls.ts";
+import { certificateProblemOf, handshakeFailureOf, protocolProblemOf } from "../crypto/tls-problems.ts";
+import { whyClosed } from "../error-code.ts";
+import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
+
+export type SocketEvents = Pick<BunSocket, "onData" | "onDrain" | "onEnd" | "onHandshake" | "onClose">;
+
+/**
+ * No-op callbacks for a TCP socket that was upgraded to TLS. Bun still fires its events, but only those of the new TLS
+ * socket matter.
+ */
+const ignored: SocketEvents = { onData() {}, onDrain() {}, onEnd() {}, onHandshake() {}, onClose() {} };
+
+/** The callbacks for Bun's native sockets. Each passes its event to the BunSocket of the connection. */
+export const events: RawHandler<SocketEvents> = {
+  binaryType: "uint8array",
+  data: (raw, bytes) => raw.data?.onData(bytes),
+  drain: (raw) => raw.data?.onDrain(),
+  end: (raw) => raw.data?.onEnd(),
+  handshake: (raw, isComplete, error) => raw.data?.onHandshake(isComplete, error),
+  close: (raw, error) => raw.data?.onClose(error),
+};
+
+/** One TCP connection, which follows the rules of `Socket` in net.ts. */
+export class BunSocket implements Socket {
+  readonly remote: string;
+  isEncrypted = false;
+  certificate: Certificate | undefined = undefined;
+  #raw: RawSocket<SocketEvents>;
+  /** While TLS is being detected or negotiated, received bytes go to this function instead of `#handler`. */
+  #intercept: ((bytes: Bytes) => void) | undefined = undefined;
+  /** The callback for the result of the TLS handshake in progress. Undefined if there is none. */
+  #handshakeEnded: ((isComplete: boolean, error: unknown) => void) | undefined = undefined;
+  #handler: SocketHandler | undefined;
+  /** Whether `terminate` was called. After that the handler gets only `closed`. */
+  #isTerminated = false;
+  /**
+   * True during a call into the native socket (`#raw`). If the connection closes during that call, the `closed` callback is
+   * deferred to a later turn of the event loop, to avoid reentrancy.
+   */
+  #isInside = false;
+  /** Whether a write has failed because the connection is broken. */
+  #isLost = false;
+  #isShutDown = false;
+  /**
+   * True after a partial `write`, until the next `drain`. Used to filter out the extra `drain` events that Bun fires with
+   * TLS, which the handler would mistake for proof that the peer is reading.
+   */
+  #owesDrain = false;
+
+  constructor(raw: RawSocket<SocketEvents>) {
+    this.#raw = raw;
+    raw.data = this;
+    raw.setKeepAlive(true, keepAliveMs);
+    // `remoteAddress` is undefined when the other side has already reset the connection. Bun's types do not say so.
+    const host: string | undefined = raw.remoteAddress;
+    if (host === undefined) this.remote = "a peer that is gone";
+    else this.remote = host.includes(":") ? `[${host}]:${raw.remotePort}` : `${host}:${raw.remotePort}`;
+  }
+
+  opened(accept: (socket: Socket) => SocketHandler): void {
+    this.#handler = accept(this);
+  }
+
+  write(bytes: Bytes, from = 0, to = bytes.length): number {
+    if (this.#isTerminated) return -1;
+    this.#isInside = true;
+    const count = this.#raw.write(bytes, from, to - from);
+    this.#isInside = false;
+    // A failed write means that the connection is broken. Resume the socket, because Bun fires no close event while a socket
+    // is paused.
+    if (count < 0 && !this.#isLost) {
+      this.#isLost = true;
+      this.#raw.resume();
+    }
+    if (count < to - from) this.#owesDrain = true;
+    return count;
+  }
+
+  shutdown(): void {
+    if (this.#isTerminated) return;
+    this.#isShutDown = true;
+    this.#isInside = true;
+    this.#raw.shutdown();
+    this.#isInside = false;
+  }
+
+  terminate(): void {
+    if (this.#isTerminated) return;
+    this.#isTerminated = true;
+    this.#isInside = true;
+    this.#raw.terminate();
+    this.#isInside = false;
+  }
+
+  pause(): void {
+    if (!this.#isTerminated && !this.#isLost) this.#raw.pause();
+  }
+
+  resume(): void {
+    if (!this.#isTerminated) this.#raw.resume();
+  }
+
+  startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
+    const rejectUnauthorized = !context.insecureSkipVerify;
+    this.#handshakeEnded = (isComplete, error) => {
+      // If the certificate has the wrong host name, Bun reports a failed handshake, even when verification is off. So when
+      // verification is off, it is enough that the server's certificate has arrived.
+      const isAccepted = rejectUnauthorized
+        ? isComplete && this.#raw.authorized
+        : isComplete || Boolean(this.#raw.getPeerX509Certificate());
+      if (!isAccepted) return done(handshakeFailureOf(error, host));
+      this.#secured(context);
+      done();
+    };
+    this.#upgrade(context, { serverName: host, rejectUnauthorized }, {});
+  }
+
+  acceptTls(context: TlsContext, rejected: (text: string) => void): void {
+    let first = emptyBytes;
+    this.#intercept = (bytes) => {
+      first = concatBytes([first, bytes]);
+      if (first.length < tlsStartBytes) return;
+      this.#intercept = undefined;
+      if (!beginsTls(first)) return this.onData(first);
+      this.#handshakeEnded = (isComplete, error) => {
+        const problem = isComplete ? this.#problemOfDialler(context, error) : protocolProblemOf(error);
+        if (problem === undefined) this.#secured(context);
+        else rejected(problem);
+      };
+      // With `rejectUnauthorized`, Bun would disconnect before we can send the reason. So we check the certificate above.
+      const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
+      this.#upgrade(context, rules, { isServer: true, initialData: first });
+    };
+  }
+
+  /**
+   * Upgrades `#raw` to TLS. `side` holds the server-side options of `upgradeTLS`, which Bun supports (its node:tls uses
+   * them) but omits from its type declarations.
+   */
+  #upgrade(context: TlsContext, rules: Bun.TLSOptions, side: { isServer?: true; initialData?: Bytes }): void {
+    const tls = { ...rules, secureContext: context.secureContext.context };
+    const ended = this.#handshakeEnded;
+    this.#intercept = () => {};
+    // Bun may report a failed handshake synchronously, inside `upgradeTLS`. Defer the callback to avoid reentrancy.
+    const fail = (error: unknown) => void setImmediate(() => ended?.(false, error));
+    this.#handshakeEnded = (_, error) => fail(error);
+    this.#isInside = true;
+    try {
+      this.#raw.data = ignored;
+      this.#raw = this.#raw.upgradeTLS<SocketEvents>({
+        data: this,
+        tls,
+        socket: events,
+        ...side,
+      })[1];
+      this.#handshakeEnded &&= ended;
+    } catch (error) {
+      this.#raw.data = this;
+      this.onHandshake(false, error);
+    }
+    this.#isInside = false;
+  }
+
+  #problemOfDialler({ clientAuth }: TlsContext, error: unknown): string | undefined {
+    if (clientAuth === "none") return undefined;
+    if (this.#raw.getPeerX509Certificate())
+      return this.#raw.authorized
+        ? undefined
+        : `the certificate of the dialling side ${certificateProblemOf(error)}`;
+    if (clientAuth === "optional") return undefined;
+    return "this port requires a certificate, and none was shown; give the client --cert and --key";
+  }
+
+  #secured(context: TlsContext): void {
+    const x509 = this.#raw.authorized ? this.#raw.getPeerX509Certificate() : undefined;
+    this.certificate = x509 ? new ParsedCertificate(x509, context) : undefined;
+    this.isEncrypted = true;
+    this.#intercept = undefined;
+  }
+
+  onHandshake(isComplete: boolean, error: unknown): void {
+    const ended = this.#handshakeEnded;
+    this.#handshakeEnded = undefined;
+    if (!this.#isTerminated && !this.#isShutDown) ended?.(isComplete, error);
+  }
+
+  onData(bytes: Bytes): void {
+    if (this.#isTerminated) return;
+    if (this.#intercept === undefined) this.#handler?.data(bytes);
+    else this.#intercept(bytes);
+  }
+
+  onDrain(): void {
+    if (this.#isTerminated || !this.#owesDrain) return;
+    this.#owesDrain = false;
+    this.#handler?.drain();
+  }
+
+  onEnd(): void {
+    if (!this.#isTerminated) this.#handler?.ended();
+  }
+
+  onClose(error: Error | undefined): void {
+    // The handler may not exist yet, and it must not run inside a call such as `write`. In both cases, tell it later.
+    if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
+    else this.#closed(error);
+  }
+
+  #closed(error: Error | undefined): void {
+    const handler = this.#handler;
+    this.#handler = undefined;
+    handler?.closed(whyClosed(error));
+  }
+}

@@ -1,0 +1,158 @@
+import { isIP, Socket as NodeSocket } from "node:net";
+import type { Clock, Timer } from "../clock.ts";
+import { codeOf } from "../error-code.ts";
+import type { HostNames } from "./host-names.ts";
+import type { ConnectFailure, Socket, SocketHandler } from "./net.ts";
+
+/** If an address does not answer within this time (ms), the next address of the host is tried, too. */
+const nextAddressMs = 100;
+/** If a host name resolves to several IP addresses, a connection attempt tries at most this many of them. */
+const addressesMax = 4;
+
+/**
+ * Ranks connection failures. If a host's IP addresses fail in different ways, the highest rank is reported. So `refused` is
+ * reported only if every address that was tried refused the connection.
+ */
+const certainty: Record<ConnectFailure, number> = { refused: 0, reset: 1, unreachable: 2 };
+
+interface Failed {
+  readonly reason: string;
+  readonly kind: ConnectFailure;
+}
+
+/** The dependencies of `TcpDial` that differ between Bun and Node.js. */
+export interface DialRuntime {
+  readonly clock: Clock;
+  readonly names: HostNames;
+  /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
+  adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
+  /**
+   * Bun may report ECONNREFUSED when the network has no route to `address`. This method checks the route. It returns the
+   * real error code if the route is missing, otherwise undefined.
+   */
+  noRouteTo?(address: string, port: number): Promise<string | undefined>;
+}
+
+/**
+ * One attempt to connect to a host. It looks up the name, tries the addresses one after the other, and keeps the
+ * first connection that opens.
+ *
+ * It uses node:net even on Bun, because `Bun.connect` cannot be cancelled and would hold a descriptor for two minutes if the
+ * host does not answer.
+ */
+export class TcpDial {
+  readonly #runtime: DialRuntime;
+  readonly #host: string;
+  readonly #port: number;
+  readonly #opened: (socket: Socket) => SocketHandler;
+  readonly #failed: (reason: string, kind: ConnectFailure) => void;
+  readonly #attempts = new Set<NodeSocket>();
+  #left: readonly string[] = [];
+  #lookup: { cancel(): void } | undefined;
+  #timer: Timer | undefined;
+  #failure: Failed | undefined;
+  #isOver = false;
+
+  constructor(
+    runtime: DialRuntime,
+    host: string,
+    port: number,
+    opened: (socket: Socket) => SocketHandler,
+    failed: (reason: string, kind: ConnectFailure) => void,
+  ) {
+    this.#runtime = runtime;
+    this.#host = host;
+    this.#port = port;
+    this.#opened = opened;
+    this.#failed = failed;
+  }
+
+  start(): this {
+    if (isIP(this.#host) !== 0) this.#tryAll([this.#host]);
+    else
+      this.#lookup = this.#runtime.names.lookUp(this.#host, (outcome) => {
+        if (outcome.ok) this.#tryAll(outcome.addresses.slice(0, addressesMax));
+        else this.#reportFailure({ reason: whyUnknown(outcome.code), kind: "unreachable" });
+      });
+    return this;
+  }
+
+  /** Cancels the attempt and closes its descriptors. Neither `opened` nor `failed` is called afterwards. */
+  cancel(): void {
+    this.#isOver = true;
+    this.#lookup?.cancel();
+    this.#timer?.cancel();
+    for (const attempt of this.#attempts) attempt.destroy();
+    this.#attempts.clear();
+  }
+
+  #tryAll(addresses: readonly string[]): void {
+    this.#left = addresses;
+    this.#tryNext();
+  }
+
+  #tryNext(): void {
+    this.#timer?.cancel();
+    const [address, ...left] = this.#left;
+    if (this.#isOver || address === undefined) return;
+    this.#left = left;
+    if (left.length > 0) this.#timer = this.#runtime.clock.after(nextAddressMs, () => this.#tryNext());
+    const attempt = new NodeSocket({ allowHalfOpen: true });
+    this.#attempts.add(attempt);
+    attempt.once("connect", () => this.#connected(attempt));
+    attempt.once("error", (error: Error) => void this.#attemptFailed(attempt, address, error));
+    try {
+      attempt.connect(this.#port, address);
+    } catch (error) {
+      void this.#attemptFailed(attempt, address, error);
+    }
+  }
+
+  #connected(attempt: NodeSocket): void {
+    if (this.#isOver) return void attempt.destroy();
+    this.#attempts.delete(attempt);
+    this.cancel();
+    this.#runtime.adopt(attempt, this.#opened);
+  }
+
+  async #attemptFailed(attempt: NodeSocket, address: string, error: unknown): Promise<void> {
+    if (this.#isOver) return;
+    const code = String(codeOf(error) ?? error);
+    const failed = await failureOf(this.#runtime, code, address, this.#port);
+    if (this.#isOver) return;
+    this.#attempts.delete(attempt);
+    if (this.#failure === undefined || certainty[failed.kind] >= certainty[this.#failure.kind])
+      this.#failure = failed;
+    if (this.#left.length > 0) this.#tryNext();
+    else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
+  }
+
+  /** Calls `#failed` in a later turn of the event loop, so that a caller's `catch` cannot hide a bug in that callback. */
+  #reportFailure({ reason, kind }: Failed): void {
+    this.#runtime.clock.soon(() => {
+      if (this.#isOver) return;
+      this.#isOver = true;
+      this.#failed(reason, kind);
+    });
+  }
+}
+
+async function failureOf(runtime: DialRuntime, code: string, address: string, port: number): Promise<Failed> {
+  if (code !== "ECONNREFUSED")
+    return { reason: whyUnreachable(code), kind: code === "ECONNRESET" ? "reset" : "unreachable" };
+  const cause = await runtime.noRouteTo?.(address, port);
+  return { reason: whyUnreachable(cause ?? code), kind: cause === undefined ? "refused" : "unreachable" };
+}
+
+function whyUnknown(code: string): string {
+  if (code === "ENOTFOUND" || code === "ENODATA") return "the host is unknown";
+  if (code === "ETOOMANYLOOKUPS") return "too many lookups of host names are under way";
+  return `the lookup of the host's name failed (${code}); check the name and this machine's resolver`;
+}
+
+function whyUnreachable(code: string): string {
+  if (code === "ECONNREFUSED") return "the connection was refused, nothing listens there";
+  if (code === "ECONNRESET") return "the other side reset the connection while it was made";
+  if (code === "ENETUNREACH" || code === "EHOSTUNREACH") return "this machine has no route to the host";
+  return code;
+}

@@ -1,0 +1,313 @@
+/**
+ * Reads blocks from a table file by parsing SQLite's file format directly, so that a read is one system call and no SQL. The
+ * file is immutable and has one SQL table, with a row per block. It consists of 4096-byte pages, numbered from 1. The reader
+ * needs only this part of the format (https://sqlite.org/fileformat.html), with fields written as name:type:
+ *
+ *     page 1    = the 100-byte file header, and the schema
+ *     page 2    = the root of the B-tree: inner | leaf
+ *     inner     = 0x05 unused:u8[2] cellCount:u16 unused:u8[3] lastChild:u32 cellOffsets:u16[cellCount]
+ *     leaf      = 0x0D unused:u8[2] cellCount:u16 unused:u8[3] cellOffsets:u16[cellCount]
+ *     innerCell = child:u32 lastRow:varint                 `child` and `lastChild` are page numbers
+ *     leafCell  = payloadLength:varint row:varint payload [overflowPage:u32]
+ *     payload   = headerLength:varint columnTypes:varint[2], then the block's bytes
+ *
+ * `lastRow` is the highest row number under `child`. `overflowPage` is present only if the payload continues on another
+ * page. Numbers are big endian. All functions throw DecodeError for a damaged file, but do not verify block checksums.
+ */
+import { closeSync, fstatSync, openSync, readSync } from "node:fs";
+import { type Bytes, copyRange } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { codeOf } from "../error-code.ts";
+import { type FoundBlock, type MemoryFor, pageBytes } from "./tables.ts";
+
+export const schema = "CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
+
+const schemaRow = `tableblockblock\u0002${schema}`;
+const rootPage = 2;
+const innerPage = 5;
+const leafPage = 13;
+const [innerHeaderBytes, leafHeaderBytes] = [12, 8];
+/** The maximum depth of a table file's B-tree. No real table needs more, so a deeper tree is treated as damage. */
+const levelsMax = 5;
+/** The largest row payload, in bytes, that SQLite stores entirely in a leaf page, without overflow pages. */
+const wholePayloadMax = pageBytes - 35;
+/** When a row spills onto overflow pages, SQLite keeps at least this many of its bytes in the leaf page. */
+const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
+/** How many bytes of payload fit into an SQLite overflow page. The page begins with the 4-byte number of the next one. */
+const furtherBytes = pageBytes - 4;
+/** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
+const overflowPagesMax = 32;
+
+export class SqliteBlocks {
+  readonly #descriptor: number;
+  readonly #pages: number;
+  /** The page numbers of the B-tree's leaves, in order. `#lastBlocks[i]` is the number of the last block in leaf `i`. */
+  readonly #leaves: Uint32Array;
+  readonly #lastBlocks: Uint32Array;
+
+  /** Yields the blocks that are still readable in a damaged file. Scans every page instead of trusting the B-tree. */
+  static *salvage(path: string): IterableIterator<FoundBlock> {
+    const file = new SqliteBlocks(path, true);
+    try {
+      for (const { number, page, at } of file.#findCells()) {
+        const bytes = ifReadable(() => file.#payload(new CellReader(file.#read(page), at), number));
+        if (bytes !== undefined) yield { number, bytes };
+      }
+    } finally {
+      file.close();
+    }
+  }
+
+  /** Opens a table file, or throws. A repair sets `isDamaged` to open the file without reading the header and the B-tree. */
+  constructor(path: string, isDamaged = false) {
+    this.#descriptor = openSync(path, "r");
+    try {
+      this.#pages = isDamaged ? Math.floor(fstatSync(this.#descriptor).size / pageBytes) : this.#checkFile();
+      const { leaves, lastBlocks } = isDamaged ? { leaves: [], lastBlocks: [] } : this.#findLeaves();
+      this.#leaves = Uint32Array.from(leaves);
+      this.#lastBlocks = Uint32Array.from(lastBlocks);
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** Returns between 1 and `most` consecutive blocks, starting with block `number`. */
+  blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[] {
+    const leaf = this.#leafOf(number);
+    const leaves = this.#leaves;
+    const lastBlocks = this.#lastBlocks;
+    const page = leaves[leaf]!;
+    // Usually each page has one block, and the next block is on the next page. Read such pages together.
+    let count = 1;
+    while (
+      count < most &&
+      lastBlocks[leaf + count - 1] === number + count - 1 &&
+      lastBlocks[leaf + count] === number + count &&
+      leaves[leaf + count] === page + count
+    )
+      count++;
+    const bytes = this.#read(page, count, memoryFor);
+    const first = leaf === 0 ? 0 : lastBlocks[leaf - 1]! + 1;
+    if (count === 1) return [this.#block(bytes, number, first)];
+    return Array.from({ length: count }, (_, at) => {
+      const from = at * pageBytes;
+      return this.#block(bytes.subarray(from, from + pageBytes), number + at, at === 0 ? first : number + at);
+    });
+  }
+
+  close(): void {
+    closeSync(this.#descriptor);
+  }
+
+  /** Returns the position in `#leaves` of the leaf page that holds block `number`. */
+  #leafOf(number: number): number {
+    const lastBlocks = this.#lastBlocks;
+    // Fast path: usually each leaf holds one block, so block N is in leaf N.
+    if (lastBlocks[number] === number) return number;
+    let [from, to] = [0, lastBlocks.length];
+    while (from < to) {
+      const middle = (from + to) >>> 1;
+      if (lastBlocks[middle]! < number) from = middle + 1;
+      else to = middle;
+    }
+    if (from === lastBlocks.length) throw missing(number);
+    return from;
+  }
+
+  /** Extracts block `number` from the leaf page `page`, whose first block has the number `first`. */
+  #block(page: Bytes, number: number, first: number): Bytes {
+    const cell = number - first;
+    if (page[0] !== leafPage || cell >= readU16(page, 3)) throw missing(number);
+    return this.#payload(new CellReader(page, readU16(page, leafHeaderBytes + 2 * cell)), number);
+  }
+
+  #payload(cell: CellReader, number: number): Bytes {
+    const payloadBytes = cell.varint();
+    if (cell.varint() !== number) throw missing(number);
+    const start = cell.at;
+    const headerBytes = cell.varint();
+    const [numberType, type] = [cell.varint(), cell.varint()];
+    // In an SQLite record, the serial type of a BLOB is 12 + 2 * its length.
+    if (numberType !== 0 || type < 12 || type % 2 !== 0)
+      throw new DecodeError(`block ${number} is of another type`);
+    const length = (type - 12) / 2;
+    if (cell.at !== start + headerBytes || payloadBytes !== headerBytes + length)
+      throw new DecodeError(`block ${number} has another length`);
+    if (payloadBytes > wholePayloadMax)
+      return this.#longBlock(cell, length, start + cutPayload(payloadBytes));
+    if (cell.at + length > pageBytes) throw new DecodeError(`block ${number} leaves its page`);
+    return cell.page.subarray(cell.at, cell.at + length);
+  }
+
+  /** Assembles a block of `length` bytes that spills onto overflow pages. Its first part is page[at, end). */
+  #longBlock({ page, at }: CellReader, length: number, end: number): Bytes {
+    if (length > this.#pages * pageBytes || end + 4 > pageBytes) throw new DecodeError("a block is too long");
+    const block = new Uint8Array(length);
+    block.set(page.subarray(at, end));
+    let next = readU32(page, end);
+    for (let filled = end - at; filled < length; ) {
+      // The overflow pages of a block nearly always follow each other in the file, so read several at once.
+      const first = next;
+      const count = Math.min(
+        Math.ceil((length - filled) / furtherBytes),
+        overflowPagesMax,
+        this.#pages - first + 1,
+      );
+      const pages = this.#read(first, Math.max(1, count), lendOverflowMemory);
+      for (let used = 0; used < count && next === first + used; used++, filled += furtherBytes) {
+        const from = used * pageBytes + 4;
+        next = readU32(pages, from - 4);
+        copyRange(pages, from, from + Math.min(furtherBytes, length - filled), block, filled);
+      }
+    }
+    return block;
+  }
+
+  /** Validates the file's size, SQLite header and schema. Returns the number of pages. */
+  #checkFile(): number {
+    const { size } = fstatSync(this.#descriptor);
+    if (size < 2 * pageBytes || size % pageBytes !== 0) throw new DecodeError(`it has ${size} bytes`);
+    const page = new Uint8Array(pageBytes);
+    readSync(this.#descriptor, page, 0, pageBytes, 0);
+    const text = Buffer.from(page.buffer).toString("latin1");
+    if (!text.startsWith("SQLite format 3\0") || readU16(page, 16) !== pageBytes || page[20] !== 0)
+      throw new DecodeError("it is not a database");
+    if (readU32(page, 28) * pageBytes !== size)
+      throw new DecodeError(`it has ${size} bytes instead of ${readU32(page, 28) * pageBytes}`);
+    if (!text.includes(schemaRow)) throw new DecodeError("it has another table");
+    return size / pageBytes;
+  }
+
+  /** Scans all pages that look like B-tree leaves. Returns the page and offset of each row, sorted by block number. */
+  #findCells(): { number: number; page: number; at: number }[] {
+    const cells = [];
+    for (let page = rootPage; page <= this.#pages; page++) {
+      const bytes = ifReadable(() => this.#read(page));
+      if (bytes?.[0] !== leafPage) continue;
+      const end = Math.min(pageBytes, leafHeaderBytes + 2 * readU16(bytes, 3));
+      for (let offset = leafHeaderBytes; offset < end; offset += 2) {
+        const at = readU16(bytes, offset);
+        const cell = new CellReader(bytes, at);
+        const [, number] = ifReadable(() => [cell.varint(), cell.varint()]) ?? [];
+        if (number !== undefined) cells.push({ number, page, at });
+      }
+    }
+    return cells.sort((a, b) => a.number - b.number);
+  }
+
+  #findLeaves(): Leaves {
+    let level: Leaves = { leaves: [rootPage], lastBlocks: [noLastBlock] };
+    for (let levels = 0; levels < levelsMax; levels++) {
+      // If the first page at this depth is a leaf, all are, because all leaves of a B-tree have the same depth.
+      if (this.#read(level.leaves[0]!)[0] === leafPage) return level;
+      const below: Leaves = { leaves: [], lastBlocks: [] };
+      for (const [at, number] of level.leaves.entries()) {
+        this.#readInner(this.#read(number), level.lastBlocks[at]!, below);
+        if (below.leaves.length > this.#pages) throw new DecodeError("its tree has too many pages");
+      }
+      level = below;
+    }
+    throw new DecodeError("its tree has too many levels");
+  }
+
+  /** Appends the child pages of an interior B-tree page to `below`. `last` is the highest block number under `page`. */
+  #readInner(page: Bytes, last: number, below: Leaves): void {
+    const cells = readU16(page, 3);
+    if (page[0] !== innerPage || innerHeaderBytes + 2 * cells > pageBytes)
+      throw new DecodeError("its tree has a page of another type");
+    for (let at = 0; at < cells; at++) {
+      const cell = new CellReader(page, readU16(page, innerHeaderBytes + 2 * at));
+      below.leaves.push(cell.u32());
+      below.lastBlocks.push(cell.varint());
+    }
+    below.leaves.push(readU32(page, 8));
+    below.lastBlocks.push(last);
+  }
+
+  #read(page: number, count = 1, memoryFor: MemoryFor = newMemory): Bytes {
+    if (page < rootPage || page + count - 1 > this.#pages) throw new DecodeError(`it has no page ${page}`);
+    const bytes = memoryFor(count * pageBytes);
+    const read = readSync(this.#descriptor, bytes, 0, bytes.length, (page - 1) * pageBytes);
+    if (read < bytes.length) throw new DecodeError(`it ends after ${read} bytes of page ${page}`);
+    return bytes;
+  }
+}
+
+/**
+ * The pages of one level of SQLite's B-tree, from left to right. Despite the name, they may be inner pages. `leaves[i]` is a
+ * page number, and `lastBlocks[i]` is the highest block number in or below that page.
+ */
+interface Leaves {
+  readonly leaves: number[];
+  readonly lastBlocks: number[];
+}
+
+/** The value in `lastBlocks` for the rightmost page of a B-tree level. SQLite stores no upper bound for that page. */
+const noLastBlock = 0xffff_ffff;
+
+/** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */
+class CellReader {
+  readonly page: Bytes;
+  at: number;
+
+  constructor(page: Bytes, at: number) {
+    this.page = page;
+    this.at = at;
+  }
+
+  u32(): number {
+    this.at += 4;
+    return readU32(this.page, this.at - 4);
+  }
+
+  varint(): number {
+    let value = 0;
+    for (let count = 0; count < 7 && this.at < pageBytes; count++) {
+      const byte = this.page[this.at++]!;
+      value = value * 128 + (byte & 0x7f);
+      if (byte < 0x80) return value;
+    }
+    throw new DecodeError("a number in a page is too large");
+  }
+}
+
+/** For a row that spills onto overflow pages, returns how many of its bytes SQLite keeps in the leaf page. */
+function cutPayload(payloadBytes: number): number {
+  const bytes = cutPayloadMin + ((payloadBytes - cutPayloadMin) % furtherBytes);
+  return bytes <= wholePayloadMax ? bytes : cutPayloadMin;
+}
+
+function readU16(bytes: Bytes, at: number): number {
+  return (bytes[at]! << 8) | bytes[at + 1]!;
+}
+
+function readU32(bytes: Bytes, at: number): number {
+  return ((readU16(bytes, at) << 16) | readU16(bytes, at + 2)) >>> 0;
+}
+
+/** Returns the result of `read`; undefined if it fails on damaged bytes or a bad sector. */
+function ifReadable<Result>(read: () => Result): Result | undefined {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof DecodeError || codeOf(error) === "EIO") return undefined;
+    throw error;
+  }
+}
+
+function newMemory(bytes: number): Bytes {
+  return new Uint8Array(bytes);
+}
+
+let overflowMemory: Bytes | undefined;
+
+/** Returns a shared scratch buffer for reading overflow pages. The next call reuses the same memory. */
+function lendOverflowMemory(bytes: number): Bytes {
+  overflowMemory ??= new Uint8Array(overflowPagesMax * pageBytes);
+  return overflowMemory.subarray(0, bytes);
+}
+
+function missing(number: number): DecodeError {
+  return new DecodeError(`block ${number} is missing`);
+}

@@ -1,0 +1,280 @@
+/**
+ * The key-value store keeps its sorted data in files, the tables. Here each table is an SQLite file that contains numbered
+ * blocks. The blocks are written once, in order, and are only read afterwards.
+ *
+ *     CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT
+ *
+ * A page has 4,096 bytes and holds one block of at most `pageBlockBytes`. The rest of a larger block is on overflow pages,
+ * which it shares with no other block. A new file has no journal on disk, because an unfinished file is never read. SQLite
+ * builds the files, and sqlite-blocks.ts reads them.
+ */
+import { Database, SQLiteError, type Statement } from "bun:sqlite";
+import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync } from "node:fs";
+import { assert } from "../../lib/assert.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { type ErrorCode, KvraftError, messageOf, replaceNodeAdvice } from "../../lib/error.ts";
+import { descriptorLimit } from "../descriptor-limit.ts";
+import { codeOf } from "../error-code.ts";
+import { type Closable, OpenTables, openTablesMaxOf } from "./open-tables.ts";
+import { SqliteBlocks, schema } from "./sqlite-blocks.ts";
+import {
+  type FoundBlock,
+  type MemoryFor,
+  pageBytes,
+  type Table,
+  type TableBuilder,
+  type Tables,
+} from "./tables.ts";
+
+/** The size (KiB) of SQLite's page cache while it builds a table file. */
+const builderCacheKib = 512;
+/** A new table file is synced each time it grows by this many bytes. One huge sync could stall the Raft log's writes. */
+const syncEveryBytes = 1024 * 1024;
+/**
+ * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are
+ * outside the JavaScript heap, so the collector would otherwise run too late.
+ *
+ * The thread does not wait for the collection: that would add 2.5 us to each `get()` of the store. The collection finishes
+ * only between turns of the event loop. So a long synchronous loop of reads frees no memory.
+ */
+const collectEveryBytes = 32 * 1024 * 1024;
+let uncollectedBytes = 0;
+
+/** Implements `Tables` with one SQLite file for each of the store's table files. Each thread has its own instance. */
+export class SqliteTables implements Tables {
+  readonly #open: OpenTables;
+
+  /** `openMax` is the largest number of files that are open at the same time. */
+  constructor(openMax = openTablesMaxOf(descriptorLimit())) {
+    this.#open = new OpenTables(openMax);
+  }
+
+  begin(path: string): TableBuilder {
+    return withRoom(this.#open, () => new SqliteTableBuilder(path));
+  }
+
+  open(path: string): Table {
+    return new SqliteTable(path, this.#open);
+  }
+
+  *salvage(path: string): Iterable<FoundBlock> {
+    try {
+      yield* SqliteBlocks.salvage(path);
+    } catch (error) {
+      throw failure("read", path, error);
+    }
+  }
+}
+
+/** Runs `make`, which opens a file. If file descriptors have run out, closes some cached table files and retries once. */
+function withRoom<Made>(open: OpenTables, make: () => Made): Made {
+  try {
+    return make();
+  } catch (error) {
+    if (!isOutOfDescriptors(error) || !open.shrink()) throw error;
+    return make();
+  }
+}
+
+/**
+ * Returns whether `error` may mean that the process is out of file descriptors. This includes every SQLITE_CANTOPEN,
+ * because SQLite does not say why it could not open a file.
+ */
+function isOutOfDescriptors(error: unknown): boolean {
+  const cause = error instanceof Error ? error.cause : undefined;
+  if (cause instanceof SQLiteError) return (cause.errno & 0xff) === sqliteCannotOpen;
+  return ["EMFILE", "ENFILE"].includes(codeOf(cause) ?? "");
+}
+
+/**
+ * Builds a table file in one SQLite transaction. Even a large file needs little memory, because SQLite spills pages to disk
+ * whenever its cache is full.
+ */
+class SqliteTableBuilder implements TableBuilder {
+  readonly #path: string;
+  /** Undefined after `finish` or `abandon`. */
+  #database: Database | undefined;
+  #insert: Statement | undefined;
+  /**
+   * The file descriptor used to sync the table file. It is opened before SQLite's first write, because a sync may not
+   * report write errors that happened before its descriptor was opened.
+   */
+  #descriptor: number | undefined;
+  #blocks = 0;
+  #unsyncedBytes = 0;
+
+  constructor(path: string) {
+    this.#path = path;
+    this.#attempt(() => {
+      rmSync(path, { force: true });
+      try {
+        this.#begin();
+      } catch (error) {
+        this.abandon();
+        throw error;
+      }
+    });
+  }
+
+  add(block: Bytes): void {
+    assert(this.#insert !== undefined, "blocks come before the end");
+    try {
+      this.#insert.run(this.#blocks++, block);
+      this.#unsyncedBytes += block.length;
+      if (this.#unsyncedBytes < syncEveryBytes) return;
+      this.#unsyncedBytes = 0;
+      fdatasyncSync(this.#descriptor!);
+    } catch (error) {
+      throw failure("build", this.#path, error);
+    }
+  }
+
+  finish(): void {
+    this.#attempt(() => {
+      assert(this.#database !== undefined, "a file is completed once");
+      this.#database.run("COMMIT");
+      this.#closeDatabase();
+      fsyncSync(this.#descriptor!);
+      this.#closeDescriptor();
+    });
+  }
+
+  abandon(): void {
+    // Delete the unfinished file to free its disk space. Ignore errors: the store deletes such files when it next opens.
+    try {
+      this.#closeDatabase();
+      this.#closeDescriptor();
+      rmSync(this.#path, { force: true });
+    } catch {}
+  }
+
+  #begin(): void {
+    const database = new Database(this.#path, { create: true, readwrite: true, strict: true });
+    this.#database = database;
+    database.run(`PRAGMA page_size=${pageBytes}`);
+    database.run(`PRAGMA cache_size=-${builderCacheKib}`);
+    // No journal is needed, but Bun's SQLite ignores `journal_mode=OFF`. Use MEMORY, so that a crash leaves no journal file
+    // behind. This costs nothing, because a new file has no old pages to save.
+    database.run("PRAGMA journal_mode=MEMORY");
+    database.run("PRAGMA synchronous=OFF");
+    database.run("BEGIN EXCLUSIVE");
+    database.run(schema);
+    this.#insert = database.prepare("INSERT INTO block VALUES (?, ?)");
+    this.#descriptor = openSync(this.#path, "r+");
+  }
+
+  #closeDatabase(): void {
+    const database = this.#database;
+    const insert = this.#insert;
+    this.#database = undefined;
+    this.#insert = undefined;
+    // Finalize the statement first. A statement that still exists after `close` keeps SQLite's lock on the file.
+    insert?.finalize();
+    database?.close(true);
+  }
+
+  #closeDescriptor(): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+    this.#descriptor = undefined;
+  }
+
+  #attempt(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      throw failure("build", this.#path, error);
+    }
+  }
+}
+
+class SqliteTable implements Table, Closable {
+  lastUse = 0;
+  readonly #path: string;
+  readonly #open: OpenTables;
+  /** The open file, or undefined while it is closed. `OpenTables` may close it to free a descriptor; a read reopens it. */
+  #file: SqliteBlocks | undefined;
+
+  constructor(path: string, open: OpenTables) {
+    this.#path = path;
+    this.#open = open;
+    this.#file = this.#openFile();
+  }
+
+  block(number: number): Bytes {
+    return this.blocks(number, 1)[0]!;
+  }
+
+  blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[] {
+    const file = this.#file ?? this.#openFile();
+    this.#file = file;
+    this.#open.used(this);
+    try {
+      const blocks = file.blocks(number, most, memoryFor);
+      for (const { length } of blocks)
+        if (memoryFor === undefined || length > pageBytes) countGarbage(length);
+      return blocks;
+    } catch (error) {
+      throw failure("read", this.#path, error);
+    }
+  }
+
+  close(): void {
+    this.#open.delete(this);
+    this.closeFile();
+  }
+
+  closeFile(): void {
+    this.#file?.close();
+    this.#file = undefined;
+  }
+
+  #openFile(): SqliteBlocks {
+    this.#open.makeRoom();
+    const file = withRoom(this.#open, () => openBlocks(this.#path));
+    this.#open.add(this);
+    return file;
+  }
+}
+
+function openBlocks(path: string): SqliteBlocks {
+  try {
+    return new SqliteBlocks(path);
+  } catch (error) {
+    throw failure("open", path, error);
+  }
+}
+
+function countGarbage(bytes: number): void {
+  uncollectedBytes += bytes;
+  if (uncollectedBytes < collectEveryBytes) return;
+  uncollectedBytes = 0;
+  Bun.gc(false);
+}
+
+const sqliteFull = 13;
+const sqliteCannotOpen = 14;
+
+function failure(action: string, path: string, error: unknown): Error {
+  const cause = { cause: error };
+  const cannot = `Cannot ${action} run "${path}"`;
+  if (error instanceof DecodeError)
+    return new KvraftError(
+      "CORRUPTION",
+      `${cannot}: the file is damaged (${error.message}); ${replaceNodeAdvice}`,
+      cause,
+    );
+  if (error instanceof SQLiteError && (error.errno & 0xff) === sqliteFull)
+    return new KvraftError("NO_SPACE", `${cannot}: the disk is full; free some space and start again`, cause);
+  // Include SQLite's error code: its message alone does not say whether a read, a write or another call failed.
+  if (error instanceof SQLiteError)
+    return new KvraftError("IO_ERROR", `${cannot}: ${error.message} (${error.code ?? error.errno})`, cause);
+  const code = (error as { code?: unknown } | undefined)?.code;
+  // Wrap only system errors, which have a code such as EIO. Return all other errors unchanged.
+  if (error instanceof KvraftError || typeof code !== "string") {
+    assert(error instanceof Error, "what is thrown is an Error");
+    return error;
+  }
+  const kind: ErrorCode = code === "ENOSPC" || code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
+  return new KvraftError(kind, `${cannot}: ${messageOf(error)}`, cause);
+}

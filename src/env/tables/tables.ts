@@ -1,0 +1,70 @@
+import type { Bytes } from "../../lib/bytes.ts";
+
+/**
+ * Creates and opens table files: immutable files of numbered blocks, in which the store keeps its sorted data. Verifying a
+ * block's content is left to the store. Failures are KvraftErrors (IO_ERROR, NO_SPACE, CORRUPTION).
+ */
+export interface Tables {
+  /** Starts to build a new table file. An unfinished file at the same path is replaced. */
+  begin(path: string): TableBuilder;
+  open(path: string): Table;
+  /**
+   * Yields all blocks that can still be found in a damaged file, sorted by block number. Several blocks may have the same
+   * number, and a block may be corrupt. Throws if the file cannot be opened.
+   */
+  salvage(path: string): Iterable<FoundBlock>;
+}
+
+export interface FoundBlock {
+  readonly number: number;
+  readonly bytes: Bytes;
+}
+
+/** The SQLite page size of a table file, in bytes. */
+export const pageBytes = 4096;
+/** The size (bytes) of the largest block that fits into one page of the file. SQLite needs the rest of the page. */
+export const pageBlockBytes = 4056;
+
+/**
+ * Returns the largest block size that occupies at most `fileBytes` in a table file. Subtracts SQLite's overhead: 40 bytes
+ * for the first page, and 4 for each overflow page.
+ */
+export function blockBytesIn(fileBytes: number): number {
+  return fileBytes - (pageBytes - pageBlockBytes) - 4 * (Math.ceil(fileBytes / pageBytes) - 1);
+}
+
+/**
+ * Writes a new table file, block by block. The file's name is durable only after `Disk.syncFolder`. If a method throws, the
+ * only call allowed afterwards is `abandon`.
+ */
+export interface TableBuilder {
+  /** Adds the next block. The first block has the number 0. The caller may change the bytes after the call. */
+  add(block: Bytes): void;
+  /**
+   * Completes the file. The content is durable when this returns. The call waits for the disk, so it must not run on
+   * the event loop.
+   */
+  finish(): void;
+  /** Closes the unfinished file and removes it if possible. Never throws. */
+  abandon(): void;
+}
+
+/** An allocator for read buffers: returns a buffer of exactly `bytes` bytes. */
+export type MemoryFor = (bytes: number) => Bytes;
+
+/** A table file that is open for reading. It holds no transaction and no lock between reads. */
+export interface Table {
+  /**
+   * Returns the bytes of a block. The caller may keep and change them. Throws CORRUPTION when the file has no such
+   * block.
+   */
+  block(number: number): Bytes;
+  /**
+   * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
+   * blocks may share a buffer, so holding on to one can keep all in memory.
+   *
+   * `memoryFor` supplies the buffer to read into: one page for each block. By default a new one is allocated.
+   */
+  blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
+  close(): void;
+}

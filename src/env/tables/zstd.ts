@@ -1,0 +1,18 @@
+/** The zstd compression of the runtime. The same input always gives the same output, so the simulator uses it, too. */
+import type { Bytes } from "../../lib/bytes.ts";
+import { DecodeError } from "../../lib/codec.ts";
+import { messageOf } from "../../lib/error.ts";
+
+/** Returns one zstd frame. `level` goes from 1 (fastest) to 22 (smallest). */
+export function compress(bytes: Bytes, level: number): Bytes {
+  return Bun.zstdCompressSync(bytes, { level });
+}
+
+/** Returns the content of a zstd frame. Throws DecodeError if the frame is damaged. */
+export function decompress(frame: Bytes): Bytes {
+  try {
+    return Bun.zstdDecompressSync(frame);
+  } catch (error) {
+    throw new DecodeError(`compressed bytes cannot be read: ${messageOf(error)}`, { cause: error });
+  }
+}
