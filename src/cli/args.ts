@@ -58,7 +58,7 @@ export function parseCommandLine<Command extends Syntax>(
     ...general,
     ...commands.flatMap(({ flags }) => flags),
   ]);
-  // Check for --password first: other error messages could print the word after it, which is the password.
+  // Check for --password before any other error. Another error message could print the next word: the password.
   if (given.some(({ name }) => name === "password"))
     throw usageError(
       "There is no flag --password, because other programs can see it; set KVRAFT_PASSWORD",
@@ -190,11 +190,11 @@ interface GivenFlag {
  * Splits the arguments into positionals and flags, without checking them. A negative number such as -5 is a positional. A
  * flag with a value takes the next argument, even one that begins with "-".
  *
- * The command is not known yet, so `all` has the flags of all commands. Therefore commands that share a flag must agree on
- * whether it takes a value.
+ * `all` has the flags of all commands, because the command is not known yet. So if two commands have a flag of the same
+ * name, both flags must take a value, or neither.
  *
- * In the result, `beforeDashes` counts the positionals before `--`. `flagProgram` has all arguments after a flag that names
- * a program to run (`takesProgram`).
+ * In the result, `beforeDashes` counts the positionals before `--` (Infinity without `--`). `flagProgram` is the program to
+ * run and its arguments: all words after a flag with `takesProgram`, such as `watch --exec`.
  */
 function tokenize(
   args: readonly string[],

@@ -17,8 +17,8 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * The runtime decodes `args` as UTF-8, and loses all invalid bytes. This function puts these bytes back, in an escaped form.
- * Pass a returned argument to `bytesOfArgument` to get its original bytes.
+ * Returns the arguments `args` of this process with their invalid UTF-8 bytes restored, in escaped form. The runtime lost
+ * these bytes when it decoded `args`. Pass a returned argument to `bytesOfArgument` to get its original bytes.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];

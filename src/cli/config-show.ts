@@ -32,7 +32,8 @@ export const configShowCommand: Command = {
     "kvraft config show config/server1.yml",
   ],
   run: async (context, call) => {
-    // In this command, `-o json` only formats the output. `sourceOf` would use it as the server's log format, so hide it.
+    // Pass the format "plain" to `sourceOf`, which would otherwise take `-o json` as the server's log format. In this
+    // command, `-o json` only formats the output.
     const source = sourceOf({ ...call, settings: { ...call.settings, format: "plain" } });
     const hasServers =
       call.settings.configPath === undefined && new GivenSettings({ ...context.environment }).hasServers;
@@ -57,7 +58,10 @@ export const configShowCommand: Command = {
 
 const hidden = "(hidden)";
 
-/** Whether a setting has a key in place of its path, or a password in the name of a user, as in `alice:secret`. */
+/**
+ * Whether the value of a setting is a secret that was put there by mistake: a secret key instead of the path of a key file,
+ * or a user name with a password, such as `alice:secret`.
+ */
 function isSecret({ setting, value }: UsedSetting): boolean {
   if (setting === "user") return value?.includes(":") === true;
   return /^(?:tls\.|peerTls\.|clusterKey)/.test(setting) && looksLikeKey(value ?? "");

@@ -6,12 +6,12 @@ import type { Bytes } from "../lib/bytes.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 
 /**
- * The parts of the outside world that a command uses. Tests pass a `Context` that exists only in memory. Some commands
- * also use the process or the disk directly:
+ * The parts of the outside world that a command uses. Tests pass a `Context` that exists only in memory. Some commands also
+ * use the process or the disk directly:
  *
  * - `server` and `dev` run servers.
  * - `lock`, `elect` and `watch --exec` run another program.
- * - `doctor` and `snapshot` read and write files.
+ * - `doctor`, `snapshot`, `export`, `init`, `cert` and `auth reset` read or write files.
  * - The interactive prompt of `repl` and `dev` reads the keyboard, and keeps its history in a file.
  */
 export interface Context {
@@ -144,7 +144,10 @@ export interface Output {
   /** Whether the terminal prints control sequences as text instead of obeying them (TERM=dumb). */
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
-  /** If this output converts text to JSON (messages.ts), `plain` is the output that it wraps. Otherwise undefined. */
+  /**
+   * The underlying output, which writes text unchanged. Set only on the stderr wrapper for `-o json`, which turns each write
+   * into a line of JSON (`stderrFor` in output/messages.ts).
+   */
   readonly plain?: Output;
   /**
    * Like `write`, with backpressure: resolves with true when `data` has been flushed, and with false when the write
@@ -186,7 +189,10 @@ export interface Syntax {
   readonly argumentsMax: number;
   /** Whether the arguments are keys and values, which may be any bytes. Otherwise the arguments must be text. */
   readonly takesBytes?: true;
-  /** Whether the words after `--` are a program to run and its arguments. `argumentsMin` and `argumentsMax` exclude them. */
+  /**
+   * Whether the words after `--` are a program to run and its arguments. These words do not count towards `argumentsMin` and
+   * `argumentsMax`.
+   */
   readonly runsProgram?: true;
   readonly flags: readonly Flag[];
 }

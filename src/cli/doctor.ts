@@ -106,7 +106,7 @@ function identityText({ nodeId, state, clusterId, place, members }: FolderIdenti
     case "alone":
       return `node ${nodeId} in no cluster yet, place ${place}`;
     case "joined":
-      // `place` is a position in the cluster's initial list of servers. This node joined later, so omit `place`.
+      // Omit `place`: it is a position in the cluster's initial list of servers, and this node joined later.
       return `node ${nodeId} of cluster ${clusterId}, joined`;
     default:
       return `node ${nodeId} of cluster ${clusterId}, ${state}, place ${place} of ${members.list.length}`;

@@ -36,9 +36,10 @@ const defaultServers: readonly Address[] = [5001, 5002, 5003].map((port) => ({ h
  * 5. kvraft/client.yml below $XDG_CONFIG_HOME or ~/.config
  * 6. 127.0.0.1:5001 to 5003
  *
- * The timeout comes from --timeout, or from the configuration file that was read. The file of --config is read even
- * when --endpoints gives the servers, because it may set the timeout and the cluster.
- * Afterwards, `record.used` has the settings of the file that was read.
+ * The timeout comes from --timeout, or from the configuration file that was read. The file of --config is read even when
+ * --endpoints gives the servers, because it may set the timeout and the cluster id.
+ *
+ * Adds the settings of the file that was read to `record.used`, for `kvraft config show`.
  */
 export async function resolveEndpoints(
   context: Context,

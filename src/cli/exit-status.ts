@@ -72,7 +72,7 @@ export function exitStatusOf(error: unknown): number {
 }
 
 /**
- * Adjusts a command's exit status after its output could not be written, for example on a full disk. Statuses 0 and 1
+ * Returns the exit status for a command whose output could not be written, for example on a full disk. Statuses 0 and 1
  * become 5 (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are unchanged.
  */
 export function statusWithoutOutput(status: number): number {

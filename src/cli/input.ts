@@ -3,8 +3,8 @@ import { KvraftError } from "../lib/error.ts";
 import type { Input } from "./context.ts";
 
 /**
- * The most bytes that the command line buffers for one value, transaction or line from a file or stdin. This is enough for
- * the largest value that a server accepts, even in hexadecimal.
+ * The maximum size, in bytes, of one value, transaction or line that a command reads from a file or stdin. This is enough
+ * for the largest value that a server accepts, even in hexadecimal.
  */
 export const inputBytesMax = 130 * 1024 * 1024;
 

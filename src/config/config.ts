@@ -9,7 +9,7 @@ export interface ListedServer extends Address {
   readonly name?: string;
 }
 
-/** Returns the address at which the given server is reached by its peers in the cluster. */
+/** Returns the address at which other members connect to this server. */
 export function peerAddressOf({ host, port, peerPort = port }: ListedServer): Address {
   return { host, port: peerPort };
 }
@@ -76,11 +76,11 @@ export interface ServerConfig extends SecurityConfig {
   readonly logLevel: LogLevel;
   /** The format of the server's log lines. Default: `text`. */
   readonly logFormat?: LogFormat | undefined;
-  /** A request that takes this many ms is logged; 0 logs none. Undefined means `defaultSlowRequestMs`. */
+  /** The server logs each request that takes this many ms or longer. 0 turns this off. Default: `defaultSlowRequestMs`. */
   readonly slowRequestMs?: number | undefined;
   /**
-   * Caps the cluster's feature level, which decides the commands that the Raft log may contain (kv/DESIGN.md). As leader,
-   * this server does not raise the level above this number. Undefined means no cap.
+   * The highest feature level to which this server, as leader, raises the cluster. Undefined means no limit. The feature
+   * level decides which commands the Raft log may contain (kv/DESIGN.md).
    */
   readonly levelMax?: number;
 }
@@ -135,7 +135,10 @@ export interface Limits {
   readonly segmentBytes: number;
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
-  /** Limits `logTailEntries`: log compaction may keep fewer entries if the kept ones take at least this many bytes. */
+  /**
+   * A size limit for the entries that `logTailEntries` keeps. Log compaction may keep fewer entries, as long as the
+   * remaining ones take at least this many bytes.
+   */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */
   readonly agreementEntries: number;
@@ -149,8 +152,8 @@ export interface Limits {
 }
 
 /**
- * Limits how many old revisions stay readable. The whole cluster uses the leader's limits. A revision is discarded when any
- * limit is exceeded, with two exceptions:
+ * Limits how many old revisions stay readable. The whole cluster uses the leader's limits. When any limit is exceeded, the
+ * oldest revisions are discarded, with two exceptions:
  *
  * - The revisions of the last minute are always kept.
  * - A revision that a client is still reading is kept for a limited extra time.

@@ -70,7 +70,10 @@ export class GivenSettings {
     return this.#variables.has(variableOf("servers"));
   }
 
-  /** The settings read so far, for `kvraft config show`. Lists only leaves: `limits.keyBytes`, but not `limits` itself. */
+  /**
+   * The settings read so far, for `kvraft config show`. Lists single values such as `limits.keyBytes`, but not whole
+   * sections or lists such as `limits`.
+   */
   get used(): UsedSetting[] {
     const paths = [...this.#used.keys()];
     const hasParts = (whole: string) =>
@@ -118,7 +121,7 @@ export class GivenSettings {
   }
 }
 
-/** Example: the flag for `logLevel` is `--log-level`. */
+/** Returns the flag for a setting, such as `--log-level` for `logLevel`. */
 function flagOf(path: string): string {
   return `--${path.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
 }
@@ -128,8 +131,8 @@ export function variableOf(path: string): string {
 }
 
 /**
- * Returns the environment variables that are probably misspelt forms of KVRAFT_ENDPOINTS or KVRAFT_HISTFILE. `near` is
- * the correct name.
+ * Returns the environment variables whose names are probably misspellings of one of `clientVariables`, such as
+ * KVRAFT_ENDPOINTS. `near` is the correct name.
  */
 export function misspeltClientVariables(
   environment: Readonly<Record<string, string | undefined>>,

@@ -6,7 +6,8 @@ import type { Mapping } from "./yaml-mapping.ts";
 export interface HttpSettings {
   readonly listen: Address;
   /**
-   * Whether to allow HTTP writes while authentication is off. If `listen` is a loopback address, they are allowed anyway.
+   * Whether to allow HTTP writes while authentication is off. If `listen` is a loopback address, writes are allowed even
+   * when this is false.
    */
   readonly allowWrites: boolean;
   /**

@@ -2,7 +2,10 @@ import { type ListedServer, serversMax } from "./config.ts";
 import { readWhole } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
-/** With `me: hostname`, a server finds its entry in `servers` by its host name, so all machines can share one file. */
+/**
+ * The value of the setting `me` that makes a server find its entry in `servers` by the machine's host name. With it, all
+ * machines can share one configuration file.
+ */
 export const byHostName = "hostname";
 
 /**

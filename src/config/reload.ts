@@ -78,7 +78,10 @@ function isLive(key: keyof Limits): boolean {
   return (liveLimits as readonly string[]).includes(key);
 }
 
-/** Returns false if `key` is `uncommittedBytes` and its new value `bytes` is too small for the largest allowed put. */
+/**
+ * Whether the largest allowed put still fits if the limit `key` changes to `bytes`. Always true for limits other than
+ * `uncommittedBytes`.
+ */
 function holdsPut(key: keyof Limits, bytes: number, { keyBytes, valueBytes }: Limits): boolean {
   return key !== "uncommittedBytes" || bytes >= keyBytes + valueBytes + putOverheadBytes;
 }

@@ -266,7 +266,8 @@ function readLimits(from: Mapping): Limits | undefined {
     const wanted = `at least ${least}: keyBytes, valueBytes and ${formatSize(putOverheadBytes)} around them`;
     from.problems.add(line, from.pathOf(key), found, wanted);
   }
-  // The newest segment of the log is never deleted. With a smaller quota, even an empty database could refuse all writes.
+  // Require a quota of at least two segments of the Raft log. The newest segment is never deleted, so with a smaller quota
+  // even an empty database could refuse all writes.
   const quotaBytesMin = 2 * limits.segmentBytes;
   if (limits.quotaBytes > 0 && limits.quotaBytes < quotaBytesMin) {
     const wanted = `at least ${formatSize(quotaBytesMin)} (twice segmentBytes), or 0 for no quota`;

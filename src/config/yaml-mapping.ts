@@ -301,8 +301,8 @@ interface Source {
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * Undefined if this YAML comes from the configuration file. Otherwise the name of its flag or environment variable, or
-   * `noFile`. Error messages then show the name instead of a line number.
+   * The name of the flag or environment variable that this YAML comes from. Error messages show it instead of a line number.
+   * Undefined for the configuration file, and `noFile` for the empty source that is used when there is no file.
    */
   readonly place: Place | undefined;
   /**

@@ -31,10 +31,13 @@ const enable = changingCommand(
     },
 );
 
-/** Throws if no administrator is known to be able to log in. `own` is the user as whom this command is logged in. */
+/**
+ * Prevents `auth enable` from locking out all administrators. Throws unless an administrator has a password or is `own`, the
+ * user that this command is logged in as.
+ */
 function checkLockOut(users: readonly User[], own: string | undefined): void {
   const admins = users.filter(({ roles }) => roles.includes(adminRole));
-  // The servers refuse the change when there is no administrator at all.
+  // If there is no administrator at all, do not throw: the servers refuse `auth enable` with their own error.
   if (admins.length === 0 || admins.some(({ name, hasPassword }) => hasPassword || name === own)) return;
   // The outcome "done" gives exit status 1, like the servers' own refusal.
   throw new KVError(

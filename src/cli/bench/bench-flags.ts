@@ -32,7 +32,9 @@ const defaultDataBytes = 64 * 1024 * 1024;
 const valueSizeMax = 16 * 1024 * 1024;
 const secondsMax = 1_000_000;
 
-/** Parses the flags of `kvraft bench`. The key prefix gets a random part, so that the run touches no existing keys. */
+/**
+ * Parses the flags of `kvraft bench`. Adds a random part to the key prefix, so that the benchmark touches no existing keys.
+ */
 export function benchPlanOf({ flags }: Call, command: Syntax): BenchPlan {
   const read = <T>(name: string, wanted: string, parse: (text: string) => T | undefined) => {
     const text = flags.get(name);

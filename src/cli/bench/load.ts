@@ -22,7 +22,7 @@ export interface LoadResult extends LatencySummary {
   /** The number of requests that succeeded. */
   readonly operations: number;
   readonly failures: number;
-  /** For a run at a fixed `rate`: how many requests were due but never sent, because all clients were busy. */
+  /** How many scheduled requests were never sent, because all clients were busy. Always 0 without a `rate`. */
   readonly unsent: number;
   readonly seconds: number;
   readonly perSecond: number;
@@ -31,8 +31,8 @@ export interface LoadResult extends LatencySummary {
 }
 
 /**
- * If a benchmark cannot reach its `rate`, billions of requests may stay unsent. Recording the waiting time of each would be
- * slow. So `#recordUnsent` splits them into at most this many groups, and computes one time per group.
+ * `#recordUnsent` splits the unsent requests into at most this many groups, and computes one waiting time per group. One
+ * time per request would be slow: a benchmark that cannot reach its `rate` may leave billions of requests unsent.
  */
 const unsentGroupsMax = 10_000;
 
@@ -62,8 +62,8 @@ export class Load<Connection> {
   }
 
   /**
-   * Sends requests for `seconds` or until `stop` is called, and then waits for the replies. Counts the requests that time
-   * out. Rejects when the servers refuse a request, because they would refuse the next one, too.
+   * Sends requests for `seconds` or until `stop` is called, and then waits for the replies. A request that times out only
+   * counts as a failure. If the servers refuse a request, this method rejects, because they would refuse the next one, too.
    */
   async run(seconds: number): Promise<LoadResult> {
     const { clock, clients, connections } = this.#options;
@@ -163,8 +163,8 @@ export class Load<Connection> {
   }
 
   /**
-   * A run with a fixed `rate` can fall behind its schedule. Returns how many scheduled requests the run never sent, and adds
-   * their waiting times to `latencies`.
+   * Returns how many scheduled requests were never sent, and adds their waiting times to `latencies`. Requests stay unsent
+   * when the benchmark cannot reach its `rate`.
    */
   #recordUnsent(): number {
     const { clock, rate } = this.#options;

@@ -64,11 +64,12 @@ export async function issue(
 }
 
 /**
- * Returns the new text of a file with revocation lists. It has one list of `ca`, with `certificates` and all that `ca` has
- * revoked in the previous text, `before`. The lists of other CAs stay, because the file has two while a CA is replaced.
+ * Revokes `certificates`, and returns the new text of the file with the revocation lists. `before` is the file's previous
+ * text, or undefined if there is no file. Throws if `before` is given but has no list signed by `ca`.
  *
- * The list stays valid until the CA expires, because an expired list would lock everybody out. Throws if `before` has no
- * list of `ca`.
+ * The result has one list signed by `ca`, with the old and the new entries. That list is valid until the CA expires, because
+ * an expired list would lock everybody out. Lists signed by other CAs are kept: while a CA is being replaced, the file has a
+ * list of the old CA and a list of the new one.
  */
 export async function revoke(ca: KeyPair, certificates: readonly string[], before?: string): Promise<string> {
   const { issuer, signer, keyId } = await open(ca);
@@ -78,8 +79,8 @@ export async function revoke(ca: KeyPair, certificates: readonly string[], befor
   );
   for (const { serialNumber, revocationDate } of own.flatMap((list) => list.entries))
     dates.set(serialNumber, revocationDate);
-  // A server that has two lists of one CA uses the one with the later date. The present time would be too late for a server
-  // whose clock is behind, so each list is dated one second after the previous one.
+  // Date the new list one second after the previous one. It needs a later date, because a server with two lists of one CA
+  // uses the later list. Avoid the current time: for a server whose clock is behind, that date is in the future.
   const datesMs = own.map((list) => Math.min(list.thisUpdate.getTime() + 1000, Date.now()));
   const thisUpdate = new Date(Math.max(issuer.notBefore.getTime(), ...datesMs));
   // Always give a revocation reason. Otherwise the X.509 library writes an empty extension list, which BoringSSL refuses.

@@ -10,7 +10,7 @@ import { newClusterKey } from "../cert/key.ts";
 import { type DevPlan, devConfigName, devConfigPath, devKeyPath, devServerConfig } from "./dev-plan.ts";
 import { isListening } from "./port-reservation.ts";
 
-/** `listen` waits at most this many milliseconds until all servers accept connections. */
+/** The longest time, in ms, that `listen` waits for all servers to accept connections. */
 const listenMsMax = 10_000;
 /** A server that still runs this many milliseconds after SIGTERM gets SIGKILL. */
 const stopMsMax = 5_000;

@@ -35,8 +35,8 @@ export function configurationOf(answers: Answers): string {
 }
 
 /**
- * Returns `0.0.0.0:port` as the `listen` setting for a server that is listed by host name. Listening on the name itself
- * could make the server unreachable: Debian resolves a machine's own name to the loopback address 127.0.1.1.
+ * Returns the `listen` setting: `0.0.0.0:port` if the server is listed by host name, otherwise undefined. Listening on the
+ * name itself could make the server unreachable: Debian resolves a machine's own name to the loopback address 127.0.1.1.
  */
 function listenOf({ servers, me }: Answers): string | undefined {
   const candidates = typeof me === "number" ? [servers[me]!] : servers;

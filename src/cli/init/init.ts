@@ -57,7 +57,7 @@ export const initCommand: Command = {
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);
     const text = configurationOf(answers);
-    // Validate the file as if this machine were the first server. The file may be meant for a machine with another name.
+    // Validate the file with `me` set to 0. With `me: hostname`, validation would fail if the file is for another machine.
     const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);

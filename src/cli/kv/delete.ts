@@ -101,8 +101,8 @@ async function deletePrefix(context: Context, client: Client, call: Call, prefix
 }
 
 /**
- * Removes "and nothing was changed" from the error of a partly completed `deleteRange`. A large range is deleted in
- * several requests, and those words are true only for the request that failed.
+ * Removes "and nothing was changed" from the error of a partly completed `deleteRange`. A large range is deleted in several
+ * requests. The failed request changed nothing, but earlier requests may have deleted keys.
  */
 function withoutContradiction(error: unknown): unknown {
   if (!(error instanceof KVError && error.outcome === "unknown")) return error;

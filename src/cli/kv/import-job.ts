@@ -11,7 +11,9 @@ const batchKeysMax = 500;
 const batchBytesMax = 512 * 1024;
 /** The maximum number of batches that are sent but not yet acknowledged. At this limit, reading the input pauses. */
 const batchesInFlightMax = 4;
-/** The slowest write rate that the import expects. A batch's timeout grows by 1 ms for each `bytesPerMs` bytes in it. */
+/**
+ * The slowest write rate that the import expects, in bytes per ms. A batch's timeout grows by its size divided by this rate.
+ */
 const bytesPerMs = 1024;
 
 /** The error for an input line that is not a valid JSON record with a key and a value. */
@@ -57,7 +59,7 @@ export class ImportJob {
     for await (const line of readLines(source)) {
       if (this.#isStopped) return;
       if (++number < this.#from || line.length === 0) continue;
-      // Wait for the pending batches before parsing a long line: parsing blocks the event loop and could make them time
+      // Wait for the pending batches before parsing a long line. Parsing blocks the event loop, so the batches could time
       // out.
       if (line.length > batchBytesMax) await this.#finish(number);
       const put = recordOf(line, number);
@@ -107,7 +109,8 @@ export class ImportJob {
     const stored = this.#store(this.#puts, this.#bytes);
     const batch: Batch = { puts: this.#puts, lines: this.#lines, nextLine, stored, isStored: false };
     this.#inFlight.push(batch);
-    // The empty handler only prevents an unhandled rejection. `#awaitFirst` handles the error when it reaches this batch.
+    // The empty error handler only prevents an unhandled rejection. `#awaitFirst` handles the error later, when this batch
+    // is the oldest in `#inFlight`.
     stored.then(
       () => this.#setStored(batch),
       () => {},
@@ -122,7 +125,10 @@ export class ImportJob {
     return this.#client.batch(puts, { timeoutMs: this.#timeoutMs + Math.ceil(bytes / bytesPerMs) });
   }
 
-  /** Marks a batch as stored. Batches can finish out of order, so `nextLine` advances only to the first unfinished one. */
+  /**
+   * Marks a batch as stored, and advances `nextLine` to the first batch that is not stored yet. Batches can finish out of
+   * order.
+   */
   #setStored(batch: Batch): void {
     batch.isStored = true;
     while (this.#inFlight[0]?.isStored) {

@@ -54,7 +54,7 @@ export class ProcessGroup {
   }
 
   /**
-   * Call after the child exits. Removes the signal handlers and stops the watchdog shell (see `startGuard`). Background
+   * Removes the signal handlers and stops the watchdog shell (see `startGuard`). Call this after the child exits. Background
    * processes that the child started keep running.
    */
   close(): void {
@@ -72,7 +72,10 @@ export class ProcessGroup {
     }
   }
 
-  /** Sends a signal to the whole process group. Signal 0 only tests for processes. Returns false if it reached none. */
+  /**
+   * Sends a signal to the whole process group. Returns false if no process received it. Signal 0 only tests whether the
+   * group still has a process.
+   */
   #signal(signal: NodeJS.Signals | 0): boolean {
     try {
       return process.kill(-this.#id, signal);
@@ -83,8 +86,8 @@ export class ProcessGroup {
 }
 
 /**
- * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP to its child. Bun's child
- * processes do not ignore the signal, and would die.
+ * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP to its child. The child would
+ * die, because a process that Bun starts does not ignore SIGHUP even if its parent does.
  */
 function ignoresHangUp(): boolean {
   try {

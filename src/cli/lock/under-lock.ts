@@ -100,8 +100,8 @@ async function awaitLock(
     return await acquire(stop.signal);
   } catch (error) {
     stop.signal.throwIfAborted();
-    // The outcome of the lock request is unknown, but the user's program certainly did not run. So report `not-done`. The
-    // request may have left a key in the lock's queue. That key expires with its lease.
+    // Report `not-done` instead of `unknown`, because the user's program certainly did not run. The lock request may have
+    // left a key in the lock's queue, but that key expires with its lease.
     if (error instanceof KVError && error.outcome === "unknown")
       throw new KVError("not-done", error.code, `${error.message}; the command did not run`);
     if (!hasCode(error, "Locked")) throw error;

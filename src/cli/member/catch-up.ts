@@ -27,8 +27,8 @@ const silentMsMax = 30_000;
 /**
  * Requests a membership change, and retries until the learners have caught up and the leader accepts the change.
  *
- * The first request waits only for the learners to join, so an impossible change fails early. Catching up has no timeout.
- * But if a learner is unreachable for `silentMsMax`, the function throws.
+ * Sends the first request as soon as the learners have joined, even if they still lag, so that an impossible change fails
+ * early. The learners may take any time to catch up. But this function throws if a learner is unreachable for `silentMsMax`.
  */
 export async function changeWhenCaughtUp(
   context: Context,
@@ -105,9 +105,7 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
   }
 }
 
-/**
- * The timeouts of a membership change. They apply if there is no leader, a new server is missing, or a learner is silent.
- */
+/** Limits how long a membership change waits for a leader, for a new server to join, and for an unreachable learner. */
 class Patience {
   readonly #action: string;
   readonly #startMs = performance.now();
@@ -119,8 +117,8 @@ class Patience {
   }
 
   /**
-   * Call after each poll of the member list. If the command still waits for a server to join, returns that server's name.
-   * Throws if one of these takes too long: the election of a leader, the join, or a reply from a learner.
+   * Throws if one of these takes too long: the election of a leader, the joining of a new server, or a reply from a learner.
+   * Otherwise returns the name of a server that has not joined yet, if any. Call this after each poll of the member list.
    */
   check(list: MemberList, found: Found | undefined): MemberName | undefined {
     const nowMs = performance.now();

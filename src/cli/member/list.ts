@@ -40,7 +40,8 @@ export const memberListCommand: Command = {
     }),
 };
 
-// The `meaning` texts are printed below the table. They avoid role names, so that `grep voter` matches only table rows.
+// Keep role names such as "voter" out of each column's `meaning`. It is printed below the table, and
+// `kvraft member list | grep voter` should find only the rows of voters.
 const columns: readonly Column<MemberStatus>[] = [
   { title: "ID", cell: ({ nodeId }) => nodeId },
   { title: "ADDRESS", isLong: true, cell: ({ address }) => address },

@@ -31,8 +31,8 @@ export interface FoundNode {
   /** The node's entry in the list of members. Undefined when the node was removed from the cluster. */
   readonly member: MemberStatus | undefined;
   /**
-   * Identifies the node in a `changeMembers` request. `address` is empty unless the user named the member by address. The
-   * leader refuses the request if that address is outdated.
+   * Identifies the node in a `changeMembers` request. If the user chose the member by its address, `address` holds that
+   * address, and the leader refuses the request if the address is outdated. Otherwise `address` is empty.
    */
   readonly reference: { readonly nodeId: string; readonly address: string };
 }

@@ -10,7 +10,8 @@ export interface Column<Row> {
   /** Whether the column is left out when no row has a value. */
   readonly isOptional?: true;
   /**
-   * Whether the values may be long, like names and addresses. Such columns get a line of their own if the table is too wide.
+   * Whether the values may be long, like names and addresses. If the table is too wide, each row prints its long values on a
+   * separate line.
    */
   readonly isLong?: true;
   cell(row: Row): string | number | undefined;

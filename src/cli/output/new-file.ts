@@ -48,8 +48,8 @@ export class NewFile implements Pick<Output, "send"> {
   }
 
   /**
-   * Gives the temporary file its final name with a hard link, which fails if that name exists. A rename could overwrite a
-   * file, so it is only the fallback for file systems without hard links.
+   * Gives the temporary file its final name. Uses a hard link, because linking fails if the name exists, while a rename
+   * would overwrite that file. Falls back to a rename on file systems without hard links.
    */
   #giveName(): void {
     try {

@@ -63,8 +63,8 @@ class Prompt {
     this.#session = session;
     this.#leave = leave;
     this.#history = new History(historyPath(context), (text) => context.stderr.write(`kvraft: ${text}\n`));
-    // When the terminal closes, readline emits a half-typed line as if Enter had been pressed. To ignore that line, set
-    // `#isInputOver` in a listener that is registered before readline's own.
+    // Register this listener before readline's own, so that `#isInputOver` is set first. When the terminal closes, readline
+    // emits a half-typed line as if Enter had been pressed, and that line must not run.
     process.stdin.once("end", () => {
       this.#isInputOver = true;
     });
@@ -136,7 +136,10 @@ class Prompt {
     return readline;
   }
 
-  /** Passes each keystroke to `#takeKey` first. Readline has no hook for this, so this method wraps readline's listener. */
+  /**
+   * Makes each keystroke go to `#takeKey` before readline sees it. Readline has no such hook, so this method wraps
+   * readline's "keypress" listener.
+   */
   #filterKeys(readline: Readline): void {
     type Listener = (text: string | undefined, key: Key) => void;
     const edit = process.stdin.listeners("keypress").at(-1) as Listener;

@@ -56,8 +56,8 @@ const promptFlags: readonly Flag[] = [
 ];
 
 /**
- * Runs the input lines of `repl` and `dev`, one at a time. Each is a command line without the word `kvraft`, such as `get
- * a`. Confirmations such as "OK" are printed only at a terminal, not for a piped script.
+ * Runs the input lines of `repl` and `dev`, one at a time. Each line is a command without the word `kvraft`, such as
+ * `get a`. Confirmations such as "OK" are printed only at a terminal, not for a piped script.
  */
 export class ReplSession {
   /** The commands that are available at the prompt. */
@@ -150,7 +150,7 @@ export class ReplSession {
     tellError(context, new Interruption(exitStatus.interrupted), doubt);
   }
 
-  /** Call this after the last line of a script. Throws a KvraftError when a quote or a transaction has no end. */
+  /** Throws a KvraftError if a quote or a transaction is still open. Call this after the last line of a script. */
   finish(): void {
     if (this.#quote !== undefined) throw this.#quote.error;
     if (this.#transaction !== undefined)

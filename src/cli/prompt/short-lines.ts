@@ -1,7 +1,10 @@
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import type { Output } from "../context.ts";
 
-/** The interactive prompt truncates output lines after about this many bytes, which fill half of an 80x25 screen. */
+/**
+ * The interactive prompt cuts each output line after about this many bytes. A line of this length fills half of an 80x25
+ * screen.
+ */
 const lineBytesMax = 1000;
 
 /** Wraps `output` so that long lines are truncated and marked as such. A line may span several writes. */

@@ -1,6 +1,7 @@
 /**
- * A worker thread writes the backup file for an HTTP download. SQLite's writes and syncs would block the main thread, and a
- * blocked leader could lose its leadership. The worker gets the snapshot from the main thread, one chunk per request.
+ * Writes the backup file for an HTTP download in a worker thread. On the main thread, SQLite's writes and syncs would block
+ * the server, and a blocked leader could lose its leadership. The worker asks the main thread for the snapshot of the
+ * database, one chunk at a time.
  */
 import { on, once } from "node:events";
 import { rmSync } from "node:fs";

@@ -9,8 +9,9 @@ const windowMs = 10_000;
 /** At most this many similar lines are logged per `windowMs`. That allows one line per member of a typical cluster. */
 const linesPerKindMax = 20;
 /**
- * Log lines are of one kind if they differ only in numbers, ids and quoted text. In each time window, at most this many
- * kinds get their own rate limit. Further kinds share one limit per log level, so text from clients cannot fill the memory.
+ * The maximum number of kinds of log lines that get their own rate limit in one time window. Lines are of one kind if they
+ * differ only in numbers, ids and quoted text. Further kinds share one limit per log level, so that text from clients cannot
+ * fill the memory.
  */
 const kindsMax = 200;
 

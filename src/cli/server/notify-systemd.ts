@@ -7,8 +7,8 @@ const notifyTimeoutMs = 10_000;
  * Tells systemd that the server has started, if the server runs in a unit with `Type=notify`. Calls `warn` on failure; the
  * server then keeps running.
  *
- * The message is a datagram on a Unix socket, which Bun cannot send. So systemd's own program sends the message, and the
- * unit needs `NotifyAccess=all`.
+ * Runs the program `systemd-notify`, because the message is a datagram on a Unix socket, which Bun cannot send. The message
+ * thus comes from a child process, so the unit needs `NotifyAccess=all`.
  */
 export async function notifySystemd(warn: (line: string) => void): Promise<void> {
   if (!process.env["NOTIFY_SOCKET"]) return;

@@ -50,8 +50,9 @@ export async function readServerConfig(
 }
 
 /**
- * Returns the log format for errors in the configuration. The file may not even be valid YAML, so this function only
- * searches it for the line that sets the format. Throws like `readServerConfig` if the file cannot be read.
+ * Returns the log format (text or JSON) in which to report errors of the configuration itself. Finds `logFormat` in the file
+ * with a regular expression, because the file may not be valid YAML. Throws like `readServerConfig` if the file cannot be
+ * read.
  */
 export async function earlyLogFormat(
   context: Context,

@@ -209,7 +209,8 @@ class StopRequest {
   readonly #onInputEnd = () => this.#ask("stdin ended");
 
   /**
-   * With `reload`, SIGHUP reloads the configuration. Without it, SIGHUP counts as a closed terminal and stops the server.
+   * If `reload` is given, SIGHUP reloads the configuration. Otherwise SIGHUP means that the terminal has closed, and stops
+   * the server.
    */
   constructor(log: (level: LogLevel, line: string) => void, reload: ServerReload | undefined) {
     this.#log = log;

@@ -7,8 +7,8 @@ import type { Context } from "../context.ts";
 import { untilInterrupted } from "../interruption.ts";
 
 /**
- * Sends a backup to stdout. SQLite cannot write into a pipe, so the callback `write` first creates a private temporary file.
- * This function returns the callback's result, or undefined if it could not send the whole file.
+ * Calls `write` to create a backup in a private temporary file, and then sends that file to stdout. The file is needed
+ * because SQLite cannot write into a pipe. Returns the result of `write`, or undefined if the file was not sent completely.
  */
 export async function sendThroughFile<T>(
   context: Context,

@@ -84,7 +84,10 @@ function statusOf(nodes: readonly NodeStatus[]): number {
   return nodes.some((node) => node.reachable) ? exitStatus.negative : exitStatus.notDone;
 }
 
-/** Formats the table of `kvraft status`. The column explanations name no roles, so that `grep leader` skips them. */
+/**
+ * Formats the table of `kvraft status`. Keep the word "leader" out of each column's `meaning`: it is printed too, and
+ * `kvraft status | grep leader` should find only the leader's row.
+ */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
   // Finds a node in the leader's list of followers. That list has the name and the lag even of an unreachable node.

@@ -113,7 +113,7 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // A condition without a range needs a key. That is one more argument than `argumentsMin` counts.
+    // `argumentsMin` of a condition does not count the key, because a range can replace the key. Without a range, add 1.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)

@@ -59,7 +59,7 @@ export class TransactionSource {
     }
   }
 
-  /** Call this for each condition and operation. Throws when there are more than the servers accept. */
+  /** Counts one condition or operation. Throws when the transaction has more of them than the servers accept. */
   countPart(line: number): void {
     if (++this.#partCount > transactionPartsMax)
       throw this.error(

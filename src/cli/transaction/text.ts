@@ -69,7 +69,7 @@ class TextReader {
     });
   }
 
-  /** Call after the last line. Returns the transaction. Throws if it is empty, or if a nested `txn` has no `end`. */
+  /** Returns the transaction. Throws if it is empty, or if a nested `txn` has no `end`. Call this after the last line. */
   finish(line: number): Transaction {
     const { parts } = this.#levels.at(-1)!;
     if (this.#levels.length > 1) throw this.#source.error(line, `the txn of line ${parts.line} has no end`);

@@ -15,7 +15,8 @@ export function commandWithPassword(
     {
       ...description,
       usage: "<user>",
-      // An extra argument may be a password, and the parser's error would print it. So accept it here, and refuse it below.
+      // Let the parser accept extra arguments, and refuse them below without printing them. An extra argument may be a
+      // password, and the parser's own error would print it.
       argumentsMax: Number.POSITIVE_INFINITY,
       flags: [{ name: "no-password", summary: "the user logs in only with a certificate of this name" }],
       details: `${details}\nAt a terminal, you type the new password twice. Otherwise it is read from stdin.`,
