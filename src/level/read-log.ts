@@ -8,7 +8,7 @@ export interface LogContent {
    * record is missing: the log has only a sync marker (an empty record) with this sequence number.
    */
   readonly payloads: Map<number, Bytes>;
-  /** Each log record says up to which sequence number the log had been synced. This is the highest of those numbers. */
+  /** The highest sequence number up to which the log was synced, according to the `synced` fields of its records. */
   readonly synced: number;
   /** The total size of the log files. */
   readonly bytes: number;

@@ -89,8 +89,8 @@ export class WriteAheadLog {
   }
 
   /**
-   * Call when the store has flushed all writes up to `sequence`. Deletes the finished log files that hold no later write.
-   * The deletions need no sync: if a file reappears after a crash, recovery skips its writes.
+   * Deletes the finished log files that hold no write after `sequence`. The store must have flushed all writes up to
+   * `sequence`. The deletions need no sync: if a file reappears after a crash, recovery skips its writes.
    */
   dropUpTo(sequence: number): void {
     while (this.#files[0] !== this.#current && this.#files[0]!.lastSequence <= sequence) {

@@ -139,7 +139,7 @@ export class LevelDB {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /** The last log entry included in the most recently installed snapshot (`beginInstall`); {0, 0} if none was installed. */
+  /** The last log entry of the state that `beginInstall` last installed from another store; {0, 0} if there was none. */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
@@ -246,7 +246,7 @@ export class LevelDB {
    * The write is only in memory until the next `seal` or `flush` makes it durable.
    *
    * - `sequence` is the number of the write. It must not be lower than that of the previous write.
-   * - Do not call while a snapshot replaces the store's data (see `Install.finish`).
+   * - Do not call between `Install.finish` and the end of that install.
    * - With `autoFlush`, the call may wait for the background worker. If the worker has failed, the call throws, and the
    *   write stays in memory but never becomes durable.
    */
@@ -323,7 +323,7 @@ export class LevelDB {
    * cover. The flush saves it too. Once the writes are durable, `this.applied` returns that entry.
    *
    * `canSeal` must be true, and `applied` must not be older than in the previous call.
-   * Do not call while a snapshot replaces the store's data (see `Install.finish`).
+   * Do not call between `Install.finish` and the end of that install.
    * If the background worker has failed, throws its error. Reads still work after such an error.
    */
   seal(applied: Applied): void {
@@ -513,8 +513,8 @@ export class LevelDB {
   }
 
   /**
-   * Called after another store's state has replaced this store's content. Begins an empty memtable, and continues from the
-   * new state's sequence number. The old memtable stays in memory while iterators or snapshots use it.
+   * Begins an empty memtable after an install has replaced the store's content, and continues from the new state's sequence
+   * number. The old memtable stays in memory while iterators or snapshots use it.
    */
   #followInstall(): void {
     this.#memtable.done();

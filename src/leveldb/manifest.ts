@@ -57,7 +57,10 @@ export interface TableFile {
   readonly checksum: number;
   readonly smallest: Bytes;
   readonly largest: Bytes;
-  /** For each item, a merge can free about `bytes` of this file once the oldest readable sequence number reaches `floor`. */
+  /**
+   * How much of this file becomes garbage as `historyFloor` rises. A merge can free about `bytes` bytes for each item whose
+   * `floor` is at or below `historyFloor`.
+   */
   readonly aging: readonly AgingBytes[];
   /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
   readonly isPacked?: true;
@@ -104,8 +107,8 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last log entry included in the most recently installed snapshot; {0, 0} if none was installed. The Raft log need
-   * not contain the entries up to this one.
+   * The last Raft log entry of the state that was last installed from another store; {0, 0} if none was installed. The Raft
+   * log need not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */

@@ -75,8 +75,8 @@ export interface LevelDBOptions {
    */
   readonly autoFlush?: boolean;
   /**
-   * `open` calls this after it locks the folder, and before it removes leftover files. `sequence` is the number of the
-   * store's last durable write. If the caller's write-ahead log does not continue from there, throw to abort `open`.
+   * Lets the caller check that its write-ahead log continues from `sequence`, the number of the store's last durable write.
+   * Throw to abort `open`. Called after `open` locks the folder, and before it removes leftover files.
    */
   readonly checkLog?: (sequence: number) => void;
   /** Called each time the flush of a memtable is durable. The store's `applied` is already updated at that time. */

@@ -58,9 +58,9 @@ export interface StoredRecord extends Omit<KeyRecord, "modified"> {
 }
 
 /**
- * `created` is the sequence number at which a key was created, or created again after a deletion. `count` is the number of
- * versions since then. If `isComplete` is false, both may be wrong: older memtables or runs may hold earlier puts of the
- * key.
+ * Says when a key was created and how many versions it has had. `created` is the sequence number of the first put, or of
+ * the first put after a deletion. `count` is the number of versions since then. If `isComplete` is false, both may be
+ * wrong: older memtables or runs may hold earlier puts of the key.
  */
 export interface Life {
   readonly created: number;
@@ -68,7 +68,7 @@ export interface Life {
   readonly isComplete: boolean;
 }
 
-/** Says when a key was created and how many versions it has had. A scan reuses one such object to avoid allocations. */
+/** A `Life` whose fields can be changed. A scan reuses one such object to avoid allocations. */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
 const recordFormat = 1;
@@ -251,7 +251,7 @@ export function valueStart(bytes: Bytes, offset: number): number {
   return (flags & expiryFlag) === 0 ? at : afterVarint(bytes, at);
 }
 
-/** Skips the header and the fields `created` and `count` of the record at `offset`. Returns the offset after them. */
+/** Returns the offset just after the fields `created` and `count` of the record at `offset`. */
 function afterLife(bytes: Bytes, offset: number): number {
   return afterVarint(bytes, afterVarint(bytes, offset + headerBytes));
 }

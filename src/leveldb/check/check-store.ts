@@ -75,7 +75,7 @@ export function* checkStore(
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
-/** Runs `checkStore` to its end, and returns the damage found. A store is not reported just because it was repaired. */
+/** Runs `checkStore` to its end, and returns the damage found. An earlier repair does not count as damage. */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
   const check = checkStore(env, folder, true);
   for (;;) {

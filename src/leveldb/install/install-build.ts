@@ -12,7 +12,7 @@ const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * Keeps the number of files low when a large snapshot is installed. Each file may grow to 1/32 of the total size of the
+ * Keeps the number of files low when a large state is installed. Each file may grow to 1/32 of the total size of the
  * earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8 MiB, 3 GB take about 110 files.
  */
 const filePartOfAll = 32;
@@ -41,8 +41,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which a received version was overwritten by a newer one. It must be above the oldest
-   * readable sequence number. Otherwise the sender has sent a version that nobody can read, and the install fails.
+   * The lowest sequence number at which a received version was overwritten by a newer one. The install fails unless this
+   * number is above the new state's `historyFloor`, because no read could see the overwritten version.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

@@ -2,8 +2,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { Applied, TableFile } from "../manifest.ts";
 
 /**
- * An install replaces the whole state of a store by the state of another store. This type describes the new state. Its
- * rows are sent separately, in chunks.
+ * Describes the new state in an install, which replaces the whole state of a store by the state of another store. The rows
+ * of the new state are sent separately, in chunks.
  */
 export interface InstallState {
   /** The sequence number of the last write in the data being installed. */

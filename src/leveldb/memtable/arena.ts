@@ -11,8 +11,8 @@ const chunkBytes = 1 << offsetBits;
 /** Size of an arena's first chunk. It is smaller than later chunks, so that a store with few writes uses little memory. */
 const firstChunkBytes = 16 * 1024;
 /**
- * An entry may not fit into the rest of the current memory chunk. If the entry is larger than this, it gets its own chunk,
- * and later entries still fill the current one. So at most this many bytes are wasted at the end of a chunk.
+ * Limits the bytes that are wasted at the end of a chunk. If an entry is larger than this and does not fit into the current
+ * chunk, it gets its own chunk. Later entries still fill the current chunk.
  */
 const sharedBytesMax = chunkBytes / 8;
 export const chunksMax = 1 << (32 - offsetBits);

@@ -1,7 +1,10 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
 
-/** `LeafDirectory` caches this many bytes per key: enough to tell apart keys with a long prefix such as `/services/web/`. */
+/**
+ * Number of bytes that `LeafDirectory` caches of each key. This is enough to tell apart keys with a long common prefix,
+ * such as `/services/web/`.
+ */
 export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 

@@ -50,8 +50,8 @@ export class LeafSlab {
 }
 
 /**
- * A slab is the memory for several leaves of a memtable's index. When a memtable is released, this pool keeps its slabs for
- * reuse. The garbage collector would be slow to free such long-lived objects.
+ * Keeps the slabs (`LeafSlab`) of released memtables for reuse. The garbage collector would be slow to free such long-lived
+ * objects.
  */
 export class LeafPool {
   readonly #free: LeafSlab[] = [];

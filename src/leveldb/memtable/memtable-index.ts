@@ -37,11 +37,9 @@ export class MemtableIndex {
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
   readonly #directory = new LeafDirectory();
-  /**
-   * The first keys of all leaves except leaf 0 share a prefix of this many bytes. The search for a leaf skips the prefix.
-   */
+  /** Length of the prefix that the first keys of all leaves except leaf 0 share. The search for a leaf skips this prefix. */
   #shared = Infinity;
-  /** Leaves are allocated in groups (slabs). This is the number of leaves already taken from the newest slab. */
+  /** Number of leaves already taken from the newest slab (a group of leaves that are allocated together). */
   #slabUsed = 0;
   /** The result of the last `#seek`: a leaf and a slot in it. Kept in fields so that a put allocates no result object. */
   #leaf = 0;
@@ -255,7 +253,10 @@ export class MemtableIndex {
     }
   }
 
-  /** Call when the first key of `leaf` has changed. Updates `#directory`, which caches a part of each leaf's first key. */
+  /**
+   * Updates the entry of `leaf` in `#directory`, which caches a part of each leaf's first key. Call it when the first key
+   * of `leaf` has changed.
+   */
   #noteFirst(leaf: number): void {
     if (leaf === 0) return;
     const key = this.#firstKeyOf(leaf);

@@ -32,7 +32,7 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/** `MemtablePool` keeps 1 byte for indexes per 4 bytes for keys and values. This ratio suits memtables with small values. */
+/** The ratio of index memory to memory for keys and values in `MemtablePool`. It suits memtables with small values. */
 const leavesPart = 1 / 4;
 
 /**
@@ -73,7 +73,7 @@ export class Memtable {
   readonly #versioned: VersionedRange | undefined;
   #entries = 0;
   #stamp = 0;
-  /** Each open iterator or snapshot sees the writes up to a write number (`#stamp`). These are the numbers, lowest first. */
+  /** The stamp of each open iterator or snapshot, lowest first. Such a reader sees only the writes up to its stamp. */
   readonly #pins: number[] = [];
   /** Scratch object for a key's metadata, reused by every put to avoid an allocation. */
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
@@ -99,8 +99,8 @@ export class Memtable {
   }
 
   /**
-   * A memtable's addresses and its write counter have 32 bits. Returns true when more than half of either range is used. The
-   * store should then switch to a new memtable. The other half leaves room for writes until the switch.
+   * Whether the memtable has used more than half of its 32-bit addresses, or of its 32-bit write counter. The store should
+   * then switch to a new memtable. The other half leaves room for writes until the switch.
    */
   get isNearLimit(): boolean {
     return this.#arena.isNearLimit || this.#stamp > stampMax / 2;
@@ -218,8 +218,8 @@ export class Memtable {
   }
 
   /**
-   * Called when a write at `sequence` overwrites `key`. Returns whether the old version, at `address`, must be kept for
-   * an iterator, a snapshot or a historical read.
+   * Whether the old version of `key`, at `address`, must be kept when a write at `sequence` overwrites it. An iterator, a
+   * snapshot or a historical read may still need that version.
    */
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;
@@ -233,8 +233,8 @@ export class Memtable {
   }
 
   /**
-   * Reads the key's creation revision and its number of writes so far, for a new put. They come from the key's previous
-   * version, at the address `older`. Several puts with the same `sequence` count as one write.
+   * Returns the key's `created` and `count` as they are before a new put at `sequence`. Reads them from the key's previous
+   * version, at the address `older`. Several puts with the same `sequence` count as one version.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -49,11 +49,12 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
    */
   #cursors: Cursor[] | undefined;
   /**
-   * Each cursor reads one memtable or run. Its entry here sums up all older ones: when the key was created, and how many
-   * puts it has had. Example: a memtable has 2 puts of the key, and the older runs have 3. So the newest put is version 5.
+   * `#below[n]` says when the key was created and how many versions it has, according to all memtables and runs older than
+   * that of `#cursors[n]`. Example: a memtable has 2 puts of the key, and the older runs have 3. So the newest put is
+   * version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
-  /** The iterator returns a deletion only if it also finds an older put of the key. Until then, the deletions wait here. */
+  /** Deletions that were read but not returned yet. The iterator returns them only if it also finds an older put. */
   readonly #waiting: KeyVersion[] = [];
   readonly #ready: KeyVersion[] = [];
   #previous = Infinity;

@@ -167,8 +167,8 @@ export class MergingIterator {
   }
 
   /**
-   * Returns when the current key was created, and how many versions it has had. `newest` has these numbers from the newest
-   * memtable or run with the key. If they are incomplete, this method adds the versions from older memtables and runs.
+   * Returns the current key's `created` and `count`. `newest` has these numbers from the newest memtable or run with the
+   * key. If they are incomplete, this method adds the versions from older memtables and runs.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

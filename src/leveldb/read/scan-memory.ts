@@ -1,7 +1,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 
 const pieceBytes = 32 * 1024;
-/** At most this many free buffers are pooled for later iterators. One page of a range query needs about six. */
+/** At most this many free buffers are pooled for later iterators. One answer to a range query needs about six. */
 const freeMax = 32;
 /** The pool of free buffers, shared by all stores of a thread. A buffer is not zeroed before it is reused. */
 const free: Bytes[] = [];

@@ -64,8 +64,8 @@ export class Rebuild {
   }
 
   /**
-   * Used when MANIFEST is lost. Copies the readable rows of each file into a separate new run. Call `keepNewest` later
-   * to merge these runs.
+   * Copies the readable rows of each file into a separate new run. Use it when MANIFEST is lost, and call `keepNewest`
+   * later to merge these runs.
    */
   takeFiles(numbers: readonly number[]): void {
     for (const number of numbers) this.#addRun(this.#salvage(number, undefined, undefined));

@@ -13,7 +13,7 @@ import type { RowSink } from "../run/row-stream.ts";
 import { chainSeed, decodeFooter, metaBlocks } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
-/** These fields describe a file. They come from MANIFEST or from the file's footer. */
+/** What a repair knows about a table file, from MANIFEST or from the file's footer. */
 type Description = Pick<TableFile, "rows" | "blocks" | "checksum" | "smallest" | "largest">;
 
 interface Version {
@@ -79,8 +79,8 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
 }
 
 /**
- * Decodes the last block as the file's footer. Returns undefined if that fails. If all blocks are present and valid, but the
- * footer's checksum over them does not match, some blocks come from another file. `isMixed` is then true.
+ * Decodes the last block as the file's footer. Returns undefined if that fails. `isMixed` is true if all blocks are present
+ * and valid, but the footer's checksum over them does not match. Some blocks then come from another file.
  */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;

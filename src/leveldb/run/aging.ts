@@ -12,7 +12,7 @@ export interface AgingBytes {
   readonly bytes: number;
 }
 
-/** `AgingCounter` is a histogram of bytes by sequence number. Above this many buckets, it joins neighbouring buckets. */
+/** The most groups that `AgingCounter` keeps. If there are more, it joins groups with neighbouring sequence numbers. */
 const groupsMax = 16;
 
 export class AgingCounter {

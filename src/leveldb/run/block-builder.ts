@@ -125,8 +125,8 @@ export class BlockBuilder {
   }
 
   /**
-   * The first `count` rows took `stored` bytes after compression. From this ratio, estimates how many uncompressed bytes fit
-   * into a block.
+   * Estimates how many uncompressed bytes fit into a block. Uses the compression ratio of the first `count` rows, which
+   * took `stored` bytes after compression.
    */
   #fittingBytes(count: number, stored: number): number {
     const blocks = Math.min(packedBlocksMax, (aimedFill * this.#plainBytesOf(count)) / stored);

@@ -65,7 +65,7 @@ export class BlockCache {
   }
 
   /**
-   * Call after a cache miss. If the block should be cached, returns a buffer to read it into. Otherwise returns undefined.
+   * Decides after a cache miss whether to cache the block. If so, returns a buffer to read it into, otherwise undefined.
    * Reuses the buffer of an evicted block if possible, so that unused buffers do not pile up until a garbage collection.
    */
   admit(file: number, block: number): Bytes | undefined {

@@ -40,8 +40,8 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * All keys of the file begin with the same `#shared` bytes. A separator is a key that divides two blocks. For each
-   * separator, `#heads` holds the four bytes after the common prefix. Comparing these first makes a search faster.
+   * `#shared` is the length of the prefix that all keys of the file share. `#heads` holds the four bytes after this prefix
+   * for each separator (the key between two blocks). Comparing these bytes first makes a search faster.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
@@ -131,9 +131,8 @@ export function sharedBytesOf(a: Bytes, b: Bytes): number {
 }
 
 /**
- * `last` is the last key of a block, and `first` is the first key of the next block.
- * Returns a short separator, with `last` <= separator < `first`. If both keys are equal (two versions of one key), returns
- * that key.
+ * Returns a short separator between two blocks, with `last` <= separator < `first`. `last` is the last key of a block, and
+ * `first` is the first key of the next block. If both keys are equal (two versions of one key), returns that key.
  */
 export function separatorOf(last: Bytes, first: Bytes): Bytes {
   const limit = Math.min(last.length, first.length);

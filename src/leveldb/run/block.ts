@@ -21,7 +21,7 @@ import { DecodeError, readU32 } from "../../lib/codec.ts";
 
 export const checksumBytes = 4;
 export const offsetBytes = 4;
-/** The payload of a block ends with the number of its rows. This is the size of that number, in bytes. */
+/** Size of the row count at the end of a block's payload, in bytes. */
 export const rowsTrailerBytes = 4;
 
 /** Writes the checksum after the payload, which ends at `end`. Returns the checksum. */

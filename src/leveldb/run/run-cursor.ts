@@ -215,8 +215,8 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * The cursor must start on the oldest version of a key. Moves it to the newest version that the snapshot (`#sequence`) can
-   * see. If all versions are too new, the cursor does not move, and `isBlind` is true.
+   * Moves to the newest version of the current key that the snapshot (`#sequence`) can see. If all versions are too new,
+   * the cursor does not move, and `isBlind` is true. The cursor must start on the key's oldest version.
    */
   #settleBackward(): void {
     if (this.#block === undefined || this.isBlind) return;
@@ -326,8 +326,9 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * A quick test: true means that the run has no key in [start, end), and false means "unknown". Loads at most the block for
-   * `start`. A seek might also load the next block, which can hold a value of several MB.
+   * Returns true only if the run certainly has no key in [start, end). False means "unknown". This test is cheaper than a
+   * seek, because it loads at most the block for `start`. A seek might also load the next block, which can hold a value of
+   * several MB.
    */
   #hasNothingBetween(start: Bytes, end: Bytes): boolean {
     const at = this.#run.partOf(start);

@@ -74,7 +74,7 @@ export class RunFolder {
 
   /**
    * Opens all files of a store, and removes files that a crash has left over. Calls `unneeded` later with the number of
-   * each file that may be removed. If it throws CORRUPTION or FORMAT, no file was removed.
+   * each file that may be removed. If `open` throws CORRUPTION or FORMAT, no file was removed.
    *
    * Also syncs the folder, because the previous process may have died between renaming a new MANIFEST into place and
    * syncing. Without this sync, a power cut could bring the older MANIFEST back and lose data in two ways:
@@ -154,8 +154,8 @@ export class RunFolder {
   }
 
   /**
-   * Switches to `manifest` after a copy of another store has replaced this store's content. Unfinished flushes and merges
-   * are now useless. So, unlike `follow`, this method also closes their files.
+   * Switches to `manifest` after an install has replaced the store's whole content. Unlike `follow`, it also closes the
+   * files of unfinished flushes and merges, which are now useless.
    */
   replace(manifest: Manifest): void {
     this.follow(manifest);

@@ -42,8 +42,8 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` is the key prefix of the rows that a merge deletes together with old
-   * history. The writer counts their bytes, so that the store can predict how much space a merge will free.
+   * `number` is the file's number. `dropped` is the key prefix of temporary rows, which a merge drops once they are older
+   * than the history floor. The writer counts their bytes, so that the store can predict how much space a merge will free.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));

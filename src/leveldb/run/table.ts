@@ -111,7 +111,10 @@ export class Table {
     return row && { sequence: row.sequence, record: keptBytes(row, row.keyEnd) };
   }
 
-  /** Like `get`, but returns a pointer into a buffer that any table's next read may overwrite. `keptBytes` saves the row. */
+  /**
+   * Like `get`, but returns a pointer into a buffer that the next read of any table may overwrite. Use `keptBytes` to keep
+   * the row's bytes for longer.
+   */
   find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     try {
       const row = this.#find(key, sequence, fillCache);

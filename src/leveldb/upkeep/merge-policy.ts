@@ -24,8 +24,8 @@ export interface MergeRange {
 }
 
 /**
- * `pickMerge` merges runs of similar size only if there are at least this many. With fewer runs in each merge, the same
- * rows would be written again too often.
+ * The smallest number of runs of similar size that `pickMerge` merges. With fewer runs in each merge, the same rows would
+ * be rewritten too often.
  */
 const mergeRunsMin = 8;
 /**

@@ -2,7 +2,8 @@
  * Merges sorted sources of rows (memtables or runs) into one stream. It does no I/O itself. It keeps the newest version of
  * each key, and the older versions that historical reads may need.
  *
- * Each record says how many versions its key has had. A source may count only its own, so the merge adds up the counts.
+ * Each record says how many versions its key has had. This count may cover only the versions in the record's own source,
+ * so the merge adds up the counts of all sources.
  */
 import { type Bytes, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";

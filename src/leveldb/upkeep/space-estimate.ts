@@ -8,9 +8,9 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * A store with too much garbage slows down writes, so that merges can catch up. Only a large store does this. It needs at
- * least `samplesToThrottleMin` sampled keys (the sample has one key in 256), or `agedBytesToThrottleMin` bytes of obsolete
- * versions.
+ * The size from which a store slows down writes when it has too much garbage, so that merges can catch up. The store must
+ * have at least `samplesToThrottleMin` sampled keys (the sample has one key in 256), or `agedBytesToThrottleMin` bytes of
+ * obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
@@ -18,7 +18,7 @@ const agedBytesToThrottleMin = 64 * 1024 * 1024;
 export interface SpaceEstimate {
   /** Space amplification: the size of all files divided by the size of the readable data. 1 means no garbage. */
   readonly ratio: number;
-  /** True for a large store. If such a store has too much garbage (`ratio`), its flushes wait for merges. */
+  /** Whether the store is so large that its flushes must wait for merges when `ratio` is too high. */
   readonly isThrottling: boolean;
 }
 
@@ -33,8 +33,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
   let hidden = part * (total - aging);
   if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // `hidden` estimates the bytes that newer runs have overwritten. With one run, the true value is 0. A wrong estimate could
-  // make the store merge that run again and again.
+  // `hidden` estimates the bytes that newer runs have overwritten. With one run, there are no such bytes. An estimate above
+  // 0 could make the store merge that run again and again.
   if (runs.length <= 1) hidden = 0;
   return {
     ratio: total / Math.max(total - aged - hidden, 1),

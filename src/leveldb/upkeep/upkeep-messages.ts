@@ -76,7 +76,7 @@ export type UpkeepReport =
    * The worker has written a new MANIFEST. All files that it lists are durable.
    *
    * - `isFlush`: the oldest immutable memtable was flushed, so the store drops that memtable.
-   * - `install`: if a snapshot has replaced all files, its `Install.number`. The store then drops all immutable memtables.
+   * - `install`: the `Install.number` if an install has replaced all files. The store then drops all immutable memtables.
    */
   | {
       readonly kind: "installed";

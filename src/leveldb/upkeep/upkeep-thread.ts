@@ -16,8 +16,8 @@ import {
 } from "./upkeep-messages.ts";
 
 /**
- * An immutable memtable that waits for its flush. The other fields describe the store when the memtable became immutable
- * (was sealed). `sequence` is the last sequence number, and `applied` is the last applied log entry.
+ * A sealed (immutable) memtable that waits for its flush. `sequence` and `applied` are the store's last sequence number and
+ * last applied log entry at the time of sealing.
  */
 export interface Sealed {
   readonly memtable: Memtable;

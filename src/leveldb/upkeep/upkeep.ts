@@ -41,7 +41,10 @@ import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from 
 const keysPerStepMax = 1_000_000;
 /** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
 const spaceRatioBusy = 1.5;
-/** While writes are rare, all runs are merged when file size / live data exceeds this. Merging then delays few writes. */
+/**
+ * While writes are rare, all runs are merged when the files take more than this many times the size of the live data. This
+ * limit is low, because a merge then delays few writes.
+ */
 const spaceRatioResting = 1.1;
 /**
  * Slows down writes while the store has too much garbage (obsolete rows). After a flush of N bytes, the next flush waits
@@ -113,7 +116,7 @@ export class Upkeep implements WorkerService {
     const beganMs = this.#env.monotonicMs();
     this.#guard(() => {
       if (this.#manifest === undefined) return;
-      // Once all rows of a snapshot have arrived, work only on installing it. It replaces the store's whole content, so
+      // Once all rows of an install have arrived, work only on that install. It replaces the store's whole content, so
       // flushes and merges would be wasted.
       if (this.#incoming?.isFinishing === true) {
         this.#continueInstall(this.#incoming);
@@ -133,7 +136,7 @@ export class Upkeep implements WorkerService {
     return this.#hasFailed ? "idle" : pace;
   }
 
-  /** Cancels any running flush, merge step and snapshot installation. The next `open` removes their leftover files. */
+  /** Cancels any running flush, merge step and install. The next `open` removes their leftover files. */
   end(): void {
     this.#flush?.build.abandon();
     this.#flush = undefined;
