@@ -61,12 +61,12 @@ export class BackupReader {
   }
 
   /**
-   * Yields the backup's user rows and internal rows, sorted as a store sorts them. Throws CORRUPTION for a row that has
-   * an invalid field or is out of order.
+   * Yields all rows of the backup in store order: the clients' keys, and the internal rows (leases, expiry times,
+   * accounts). Throws CORRUPTION for a row that has an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // All user keys begin with `userByte`, so they belong before the first internal row with a higher first byte.
-    // The first `yield* users` yields all user rows. Later ones yield nothing.
+    // In the store, the clients' keys all begin with `userByte`. So they belong before the first internal row with a higher
+    // first byte. The first `yield* users` yields all of these keys. Later ones yield nothing.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -43,9 +43,9 @@ export class BackupWriter {
   }
 
   /**
-   * Completes the file and returns the backup's metadata. One of the added rows, the meta record, provides the feature
-   * level, the revision and the clock. Throws CORRUPTION if that row is damaged, or if the backup has user keys but no such
-   * row.
+   * Completes the file and returns the backup's metadata. The feature level, the revision and the lease clock come from the
+   * state's meta row, which is one of the added rows. Throws CORRUPTION if the meta row is damaged, or if it is missing
+   * although the backup has clients' keys.
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();

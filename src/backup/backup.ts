@@ -2,8 +2,8 @@ import type { BackupFields } from "../env/tables/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
 
 /**
- * Format numbers of a backup file. Format 3 adds leases and TTLs. A backup that has neither is written in format 2, so
- * that older releases can read it.
+ * Format numbers of a backup file. Format 3 adds leases, times to live, and user accounts with their roles. A backup that
+ * has none of these is written in format 2, so that older releases can read it.
  */
 const plainFormat = 2;
 const lifetimesFormat = 3;

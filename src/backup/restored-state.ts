@@ -14,7 +14,7 @@ import type { SavedRow, StateRow } from "./state-row.ts";
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
-/** The old cluster may have used more revisions after the backup. A restored cluster skips this many, to avoid reuse. */
+/** A restored cluster skips this many revisions, so that it reuses none that the old cluster used after the backup. */
 const revisionsAhead = 2 ** 32;
 /**
  * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize client sessions of
@@ -67,7 +67,7 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** A restore advances the lease clock by `clockAheadMs`. This function moves a lease's deadline by the same amount. */
+/** Returns a lease's row with its deadline `clockAheadMs` later, because a restore advances the lease clock by that much. */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);

@@ -31,7 +31,10 @@ const leftOut: ReadonlySet<number | undefined> = new Set([
   bootsKey[0],
   eventPrefix,
 ]);
-/** Key prefixes of the internal rows that a backup copies unchanged: leases, their attached keys, expiry times, users. */
+/**
+ * Key prefixes of the internal rows that a backup copies unchanged: leases, their attached keys, expiry times, and user
+ * accounts with their roles.
+ */
 export const otherPrefixes: ReadonlySet<number | undefined> = new Set([
   attachedPrefix,
   leasePrefix,
@@ -51,8 +54,8 @@ export function stateRowOf({ key, sequence, record }: LiveRow): StateRow {
  * Classifies a store row for a backup, which saves the first three kinds:
  *
  * - `user`: a key that a client has written
- * - `meta`: the meta record
- * - `other`: leases, expiry, user accounts and roles
+ * - `meta`: the meta row, which holds the feature level, the revision and the clocks
+ * - `other`: leases, expiry times, user accounts and roles
  * - `left out`: rows that only the old cluster needs (members, sessions, server starts, events, signing keys)
  *
  * Throws FORMAT for an unknown key prefix, so that a backup never drops data silently.

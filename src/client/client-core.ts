@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** Some calls use temporary connections. These functions close those connections if the client is closed during a call. */
+  /** One function for each call that uses temporary connections, to close them. `close` runs these functions. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 

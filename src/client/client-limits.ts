@@ -29,11 +29,11 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * An attempt just before a call's deadline gets a very short timeout, which even a healthy server may miss. So a timeout of
- * at most this many ms proves nothing. The call's error message then reports the previous failure instead.
+ * If an attempt times out after at most this many ms, the call's error message reports the previous failure instead. An
+ * attempt just before the deadline gets so little time that even a healthy server may not answer.
  */
 export const lastMomentMs = 50;
-/** A call's error message normally quotes the last failed attempt. It uses this text if no attempt has failed yet. */
+/** The reason that a call's error message gives if no attempt has failed yet. Otherwise it quotes the last failure. */
 export const noneAsked = "no server was asked";
 /**
  * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
@@ -52,8 +52,8 @@ export const statusTimeoutMs = 1000;
 /** How long `members()` tries to get the member list from the leader, in ms, before it accepts a follower's list. */
 export const membersPatienceMs = 2000;
 /**
- * The timeout for fetching one piece of a snapshot is split among this many attempts, so that there is time to retry
- * after a lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
+ * The minimum number of attempts that fit into the timeout for one chunk of a snapshot. This leaves time to retry after a
+ * lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
  */
 export const snapshotTriesMin = 3;
 /**

@@ -38,8 +38,8 @@ export interface KVClientOptions extends LoginOptions {
    */
   readonly pinned?: boolean;
   /**
-   * If true, a call rejects with `Unreachable` and does not retry when no server can be used: each one has a closed port or
-   * TLS settings that do not match. Default: false.
+   * If true, a call rejects with `Unreachable` instead of retrying when every server has a closed port or TLS settings that
+   * do not match. Default: false.
    *
    * Once the client has connected to a server, it ignores this option. So a running program survives a restart of all
    * servers.

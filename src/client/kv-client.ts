@@ -421,7 +421,7 @@ export class KVClient extends KeyClient {
 
   /**
    * Returns the address of a node that has every write that was acknowledged before this call. Usually that is the leader.
-   * If the client cannot reach the leader, it is the member that forwards the client's requests.
+   * If the client cannot reach the leader, returns the address of the member that forwards the client's requests.
    */
   async #freshAddress(): Promise<Address> {
     const { end } = await this.#core.calls.call({

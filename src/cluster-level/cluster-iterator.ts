@@ -6,8 +6,8 @@ import type { HeldRevision } from "./held-revision.ts";
 import { asBuffer, type KeySpace } from "./key-space.ts";
 
 /**
- * An open cursor. `held` keeps the cursor's revision from being compacted. It is undefined if the user has passed a
- * snapshot, because the snapshot already protects the revision.
+ * An open cursor. `held` keeps the cursor's revision from being compacted. `held` is undefined if the program has passed a
+ * `ClusterSnapshot`, because that snapshot already protects the revision.
  */
 export interface OpenCursor {
   readonly cursor: RangeCursor;

@@ -34,7 +34,10 @@ import { asBuffer, type Bounds, KeySpace } from "./key-space.ts";
 
 export type { ClusterSnapshot };
 
-/** The options of `KvraftClusterLevel`. `timeoutMs` and `clusterId` apply only when it is given a URL, not a client. */
+/**
+ * The options of `KvraftClusterLevel`. Client options such as `timeoutMs` and `clusterId` apply only when the constructor
+ * gets a URL, not a client.
+ */
 export interface ClusterLevelOptions<Key = string, Value = string>
   extends AbstractDatabaseOptions<Key, Value>,
     KVClientOptions {
@@ -199,8 +202,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   }
 
   /**
-   * Waits until all earlier reads have ended, and then calls `send`, which does the write. The user may change their buffers
-   * during the wait, so copy keys and values before you call this method.
+   * Waits until all earlier reads have ended, and then calls `send`, which does the write. The program may change its
+   * buffers during the wait, so copy keys and values before you call this method.
    */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);

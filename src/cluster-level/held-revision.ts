@@ -46,7 +46,7 @@ export class HeldRevision {
     try {
       await this.#client.count({ ...noKeys, revision: await this.revision, timeoutMs: renewalMs });
     } catch (error) {
-      // Stop the periodic reads after a permanent error. No need to report the error: the user's next read gets it, too.
+      // Stop the periodic reads after a permanent error. No need to report it: the program's next read gets the same error.
       if (error instanceof KVError && ["Closed", "ErrCompacted"].includes(error.code)) this.release();
     }
   }

@@ -11,7 +11,7 @@ export interface ClusterRange extends GivenRange {
   readonly end?: Bytes;
 }
 
-/** Converts between the keys that a Level user sees and the keys stored in the cluster, by adding or removing a prefix. */
+/** Converts between the keys of the Level API and the keys stored in the cluster, by adding or removing a prefix. */
 export class KeySpace {
   readonly #prefix: Bytes;
 

@@ -68,7 +68,8 @@ export interface NodeStatus {
   readonly lastIndex?: number;
   readonly revision?: number;
   /**
-   * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest that the node supports.
+   * `level` is the cluster's feature level as this node knows it. `supportedLevel` is the highest feature level that the
+   * node supports.
    */
   readonly level?: number;
   readonly supportedLevel?: number;

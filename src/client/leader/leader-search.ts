@@ -11,24 +11,24 @@ import { reportFailures } from "./failure-report.ts";
 const backOffMinMs = 10;
 const backOffMaxMs = 100;
 /**
- * The client pauses between attempts to find the leader. With many servers, the pauses would make the search slow. So with
- * more than `fewEnds` servers, the client multiplies each pause by `fewEnds / (number of servers)`.
+ * With more than this many servers, the client shortens the pauses between its attempts to find the leader: it multiplies
+ * each pause by `fewEnds / (number of servers)`. Otherwise a search through many servers would be slow.
  */
 const fewEnds = 3;
 /**
- * During an election, the members reply, but none is the leader. The client asks each member up to this many times. If it
- * still finds no leader, its member list may be outdated. It then also asks the known servers that are not on that list.
+ * How many times the search asks each member while members reply but none leads, as during an election. After that, the
+ * client's member list may be outdated. So the search also asks the known servers that are not on that list.
  */
 const memberRoundsMax = 4;
 
 /**
- * A client that cannot reach the leader sends its requests through another member. Each time it has received this many
- * answers that way, it tries to connect to the leader directly again.
+ * While another member forwards its requests (a detour), the client tries to connect to the leader directly once per this
+ * many answers.
  */
 const detourAnswersPerDial = 64;
 /**
- * A server may refuse a request and yet name itself as the leader, for example right after its election. After this many
- * such refusals in a row, the client assumes that the server no longer leads, and tries another one.
+ * The client tries another server after this many refusals in a row in which a server names itself as the leader. A few
+ * such refusals are normal, for example right after the server's election.
  */
 const selfNamedMax = 5;
 
@@ -83,8 +83,8 @@ export class LeaderSearch {
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
   /**
-   * If the client cannot reach the leader, another member forwards its requests. This field counts the answers that arrive
-   * this way. After every `detourAnswersPerDial` answers, the client tries to connect to the leader again.
+   * Counts the answers that arrive through a forwarding member (`#detour`). After every `detourAnswersPerDial` answers, the
+   * client tries to connect to the leader again.
    */
   #detourAnswers = 0;
   /** How many times in a row a server has named itself as the leader in a redirect. Counted to stop an endless loop. */
@@ -227,9 +227,9 @@ export class LeaderSearch {
   }
 
   /**
-   * With the option `failFast`, a request gives up as soon as the port of every server was found closed. In that case,
-   * returns the error text and forgets the failures, so that the next request tries all servers again. Otherwise returns
-   * undefined. Call it after `failed`.
+   * Returns an error text if `failsFast` is set and the port of every server was found closed. The request must then give
+   * up. In that case, this method also forgets the failures, so that the next request tries all servers again. Otherwise
+   * returns undefined. Call it after `failed`.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -241,8 +241,8 @@ export class LeaderSearch {
   }
 
   /**
-   * The client could not reach the leader, so another member forwards its requests. This method runs after each answer, and
-   * switches back to the leader if that connection is ready. If not, it redials once per `detourAnswersPerDial` answers.
+   * Ends the detour if the connection to `leader` is ready. Otherwise tries to connect to `leader` once per
+   * `detourAnswersPerDial` answers. Runs after each answer that another member has forwarded.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -293,9 +293,9 @@ export class LeaderSearch {
   }
 
   /**
-   * A request to the server `end` has failed. The reply may name a `leader`. Returns true if the client should try that
-   * leader next. Returns false if the client may use only its configured servers (`isPinned`).
-   * A refusing server can name itself. To avoid an endless loop, returns false after `selfNamedMax` such replies in a row.
+   * Whether the client should next try the `leader` that the server `end` has named in a refusal. False if no leader was
+   * named, or if the client may use only its configured servers (`isPinned`). To avoid an endless loop, also false once a
+   * server has named itself `selfNamedMax` times in a row.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;
@@ -313,8 +313,8 @@ export class LeaderSearch {
     if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
     this.#toldMembers.set(end, servers);
     const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
-    // The client may already use a member list that arrived later, from another server. In that case, keep the later list,
-    // and only remember `addresses` as extra servers to try. All of these addresses may be outdated.
+    // If a newer member list has already arrived from another server, keep that list. Then `addresses` may be outdated, so
+    // only remember them as extra servers to try.
     if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
     else {
       this.#membersAtMs = end.serversAtMs;

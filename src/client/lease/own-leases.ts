@@ -8,18 +8,19 @@ import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
 /**
- * The client counts a lease's time to live from the moment it requests the lease. If the answer takes more than this
- * fraction of that time, a renewal could come too late. The client then revokes the lease and requests a new one.
+ * The longest time that a grant may take, as a fraction of the lease's time to live. The client counts the time to live
+ * from its request, so after a slower grant the first renewal could come too late. The client then revokes the lease and
+ * requests a new one.
  */
 const grantShareMax = 0.7;
 /**
- * If the servers grant a lease so slowly that little time is left to renew it, the client requests a new one. It gives up
- * after this many slow grants. An election can explain one slow grant, but several mean that the time to live is too short.
+ * The client gives up after this many grants that were too slow (see `grantShareMax`). A Raft election can explain one slow
+ * grant, but several mean that the time to live is too short.
  */
 const slowGrantsMax = 3;
 /**
- * A failed `lease()` or `lock()` call may have created a lease. The call then revokes it, and waits at most this many ms
- * for the answer before it rejects.
+ * How long a failed `lease()` or `lock()` call waits for the revocation of the lease that it may have created, in ms. After
+ * that, the call rejects.
  */
 const abandonMsMax = 500;
 
@@ -71,9 +72,10 @@ export class OwnLeases {
   }
 
   /**
-   * A failed call revokes the lease that it has created. This method waits up to `abandonMsMax` for that revocation. If the
-   * call rejected at once, the program might close the client, which would cancel the revocation.
-   * A failed revocation is ignored, because the lease expires anyway.
+   * Waits up to `abandonMsMax` for `revocation`. Ignores a failed revocation, because the lease expires anyway.
+   *
+   * A failed call uses this method when it revokes the lease that it has created. If the call rejected at once, the program
+   * might close the client, which would cancel the revocation.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

@@ -100,8 +100,8 @@ export class Acquisition {
    * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` is true, the
    * queue was empty before.
    *
-   * The transaction does not list the other waiters. Servers keep only small results for retries, so a long list could be
-   * lost.
+   * The transaction does not read the other waiters' keys. The servers save only small results for retries, so a retry
+   * might not get a long list back.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -161,8 +161,8 @@ export class Acquisition {
    * Runs `request` and returns its result. Returns undefined if one of these interrupts the request:
    * - The lease is lost.
    * - A temporary error occurs while this client waits in the lock's queue.
-   * - `waitMs` runs out while this client waits in the queue. The next call then throws.
-   * Throws after any other error, or if the user aborts.
+   * - `waitMs` runs out while this client waits in the queue. The next call of `#step` then throws.
+   * Throws after any other error, or if the program aborts the call's `signal`.
    */
   async #step<T>(
     lost: AbortSignal | undefined,

@@ -2,8 +2,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
- * Each use of a lock creates and deletes a key, and many deleted keys make the lock slow. So after this many uses of one
- * lock, the client reuses its old keys.
+ * After this many uses of one lock, the client reuses its old keys. Each use creates and deletes a key, and many different
+ * deleted keys make the lock slow.
  */
 const newKeysMax = 8;
 /**

@@ -12,11 +12,11 @@ import { transactionOf } from "../writes/compound-writes.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * If the lock is lost, a `whileHeld` write must fail. So its `else` branch grants the same lease twice, which gives the
- * status `ErrLeaseExists`.
+ * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It grants the same lease twice, so the write
+ * fails with the status `ErrLeaseExists`.
  *
- * An empty branch would give OK. After a retry the client may get only the status, and would think that the write was
- * applied.
+ * An empty branch would give the status OK. After a retry the client may get only the status, and would think that the
+ * write was applied.
  */
 const failure = [grant, grant];
 

@@ -30,14 +30,13 @@ export class ConnectionLogin implements CallGate {
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
   /**
-   * If the server had authentication turned off at the last login, the client is anonymous. This is then the time of that
-   * login (monotonic clock, in ms). Otherwise Infinity.
+   * The time of the last login (monotonic clock, in ms) if that login was anonymous, otherwise Infinity. A login is
+   * anonymous when the server has authentication turned off.
    */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * After `ErrUnauthenticated`, the client logs in again and resends the call. This map records such calls, to avoid endless
-   * resends. The client uses one `PendingCall` object for several attempts. So the map's value is the call's `startedAt`,
-   * which identifies the attempt.
+   * The calls that were resent after `ErrUnauthenticated` and a new login. They are recorded to avoid endless resends. Each
+   * value is the call's `startedAt`. It identifies the attempt, because several attempts use the same `PendingCall` object.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -50,8 +49,8 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // If authentication was off at the last login, it may be on by now. Most requests find that out, because they fail with
-    // `ErrUnauthenticated`. The request that lists users also works anonymously, so log in again before sending it.
+    // After an anonymous login, log in again before each request that lists users: authentication may be on by now. Other
+    // requests would then fail with `ErrUnauthenticated` and cause a new login, but this one also works anonymously.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;

@@ -58,7 +58,10 @@ export async function pickFromUsers<T>(
   return found;
 }
 
-/** The servers omit the users and roles that the caller may not see. Throws a KVError if `list` is such a partial list. */
+/**
+ * Returns `list` if it is complete. Throws a KVError if the servers have omitted users and roles that the caller may not
+ * see.
+ */
 export function checkComplete(list: UserList, name: string): UserList {
   if (list.isComplete) return list;
   if (list.user === undefined)

@@ -38,8 +38,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
   /**
-   * A watch without a start revision waits here until the client asks the leader for the current revision. The map groups
-   * these watches by their timeout in ms. The client sends one request for each group.
+   * The watches without a start revision, grouped by their timeout in ms. They wait here until the client asks the leader
+   * for the current revision, with one request for each group.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
   /**
@@ -52,8 +52,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   /** The timer that reconnects after a failure. */
   #pause: Timer | undefined;
   /**
-   * After a failure, the client tries each server once. This map holds the addresses that have failed so far.
-   * The value is true if that server belongs to a different cluster.
+   * The addresses that have failed in this round of reconnecting. In one round, the client tries each server once. The
+   * value is true if that server belongs to a different cluster.
    */
   readonly #failed = new Map<string, boolean>();
   #lastFailure: string | undefined;
@@ -178,8 +178,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   /**
-   * With the option `failFast`, a new watch must fail instead of waiting when no server listens. This method sends a test
-   * request to find that out. It does not end a watch that has started in the meantime.
+   * Sends a test request, and ends `watch` if the request finds that no server listens. This implements the option
+   * `failFast` for a new watch. Does not end a watch that has started in the meantime.
    */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {

@@ -18,8 +18,8 @@ const checkEveryMs = 500;
  */
 const badChecksMax = 3;
 /**
- * A server reports how far its data may be out of date. Above this many ms, the client treats the server as unhealthy: the
- * server has no leader, or is far behind.
+ * The client treats a server as unhealthy if the server reports that its data may be more than this many ms out of date.
+ * Such a server has no leader, or is far behind.
  */
 const ageMsMax = 1_000;
 /** The timeout of a request, in ms. It is long, because on a slow network a large watch event can delay the reply. */
@@ -63,7 +63,7 @@ export class WatchConnection {
   #isSendScheduled = false;
   #timer: Timer | undefined;
   #badChecks = 0;
-  /** Each answer of the server says how stale its data may be. True if the last answer said `ageMsMax` or less. */
+  /** Whether the server's last answer reported that its data is at most `ageMsMax` ms out of date. */
   #isFresh = false;
 
   constructor(core: ClientCore, address: Address, owner: WatchConnectionOwner) {
@@ -92,7 +92,7 @@ export class WatchConnection {
     });
   }
 
-  /** The server may send a new list of members at any time. If one has arrived, updates the client's list of servers. */
+  /** Updates the client's list of servers if a new member list has arrived. The server may send one at any time. */
   learnMembers(): void {
     this.#core.search.heard(this.#end);
   }

@@ -58,8 +58,8 @@ export interface UpdatePage {
 }
 
 /**
- * Decodes a page of events. Throws DecodeError. A small view would keep the whole receive buffer in memory.
- * So this function copies all keys, and all values that are much smaller than the buffer.
+ * Decodes a page of events. Throws DecodeError. Copies all keys, and all values that are much smaller than the receive
+ * buffer, because a view into that buffer would keep the whole buffer in memory.
  */
 export function readEventPage(payload: ByteReader): UpdatePage {
   const { upTo, events } = decodeEventPage(payload);

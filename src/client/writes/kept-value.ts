@@ -11,8 +11,8 @@ import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
 const smallBytes = 4096;
 
 /**
- * `value` is a view into the receive buffer `source`, so it keeps that whole buffer in memory. Returns a copy to avoid this.
- * If `value` is large and fills much of the buffer, a copy saves little, so returns `value` itself.
+ * Returns a copy of `value`, which is a view into the receive buffer `source` and would keep that whole buffer in memory.
+ * Returns `value` itself if it is large and fills at least half of the buffer, because a copy would save little.
  */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
@@ -39,8 +39,8 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
 }
 
 /**
- * `record.value` points into the receive buffer `source`, and so keeps the whole buffer in memory. Returns the record with a
- * copy of the value. Skips the copy if the value is large and fills at least half of the buffer.
+ * Returns `record` with its value copied as `keptValue` does, so that the record does not keep a much larger receive buffer
+ * (`source`) in memory.
  */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };

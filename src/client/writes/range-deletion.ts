@@ -79,8 +79,8 @@ function isTooMuch(error: unknown): boolean {
 }
 
 /**
- * Deleting a range can take several requests. Returns the error for a call that failed after it had deleted `count` keys.
- * Its `outcome` is always "unknown", because the call was partly done.
+ * Returns the error for a range deletion that failed after its earlier requests had deleted `count` keys. A KVError gets
+ * the outcome `unknown`, because the call was partly done. Any other error is returned unchanged.
  */
 export function incomplete(error: unknown, count: number): unknown {
   if (!(error instanceof KVError)) return error;

@@ -47,8 +47,8 @@ type OperationsFor = (
 export class ReadThenWrite {
   readonly #options: ReadThenWriteOptions;
   /**
-   * After a conflict, the client waits for a pseudo-random fraction (0 to 1) of the maximum pause. This is the last fraction
-   * used. Undefined before the first conflict.
+   * The length of the last pause after a conflict, as a pseudo-random fraction (0 to 1) of the maximum pause. Undefined
+   * before the first conflict.
    */
   #spread: number | undefined;
   readonly #turns: KeyTurns;
@@ -148,9 +148,8 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Do not add an `else` branch that reads the key's new value, because the result could become large. If a reply is lost,
-    // the client retries, and the servers repeat the saved result. But they save only small results. So the client could not
-    // find out whether its write happened.
+    // Do not add an `else` branch that reads the key's new value: the result could become large, and the servers save only
+    // small results for retries. After a lost reply, the client's retry could then not find out whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,

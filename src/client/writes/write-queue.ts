@@ -177,10 +177,11 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the start time for a new session. The servers compare it with the cluster's clock, so the client must estimate
-   * that clock. It takes a time that a server has reported, and adds the ms that have passed since then.
+   * Returns the start time for a new session. The servers compare it with the cluster's lease clock, so the client must
+   * estimate that clock. It takes a time that a server has reported, and adds the ms that have passed since then.
    *
-   * The best report is the leader's `ErrSessionEnded` reply. Next comes the handshake on `end`, then the last report used.
+   * The reported time comes from the first of these that exists: the leader's `ErrSessionEnded` reply, the handshake on
+   * `end`, or the report that this method used last.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -210,8 +211,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns a sequence number, or 0. The client will never retry the session's writes up to this number. So the servers may
-   * discard the results that they keep for such retries.
+   * Returns the sequence number up to which the client will never retry the writes of `session`, or 0. The servers may
+   * discard the saved results of these writes.
    */
   #acknowledged(session: Session): number {
     const oldest = this.#queue.first;
@@ -234,7 +235,7 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // Each time the queue resends all writes, a new round begins. So a failure from an older round needs no further retry.
+    // A failure from an older round needs no retry: each new round resends all writes anyway.
     if (round !== this.#round) return;
     // Error messages quote `#lastFailure`. An attempt with very little time can time out even on a healthy server. Such a
     // timeout explains nothing, so record it only if no other failure is known.
@@ -409,8 +410,8 @@ function startAnew(write: Write): void {
 }
 
 /**
- * Whether the servers may have applied the write, or may still do so. If the client opened the session without knowing the
- * cluster's time, `bornMs` is 0. The servers refuse all writes of such a session.
+ * Whether the servers may have applied the write, or may still do so. Always false if the session's `bornMs` is 0: the
+ * client opened that session without knowing the cluster's time, and the servers refuse all its writes.
  */
 function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
