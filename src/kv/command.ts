@@ -51,9 +51,9 @@ export type Command =
   | TestCommand;
 
 /**
- * The type byte of a command must show which features a server needs to apply the command. So a transaction that uses leases
- * or expiry has its own type, `timed-transaction`. An old server without leases does not know this type, and asks for an
- * upgrade.
+ * The types of encoded commands. A transaction that uses leases or expiry has its own type, `timed-transaction`, because the
+ * type byte must show which features a server needs to apply the command. An old server without leases does not know this
+ * type, and asks for an upgrade.
  */
 type EncodedType = Command["type"] | "timed-transaction";
 
@@ -96,7 +96,7 @@ const typeLevels: Record<EncodedType, number> = {
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
 const levelsByNumber = levelsInOrder();
 
-/** Returns the level that a cluster must have reached before its log may contain this command. */
+/** Returns the feature level that a cluster must have reached before its log may contain this command. */
 export function levelOf(command: Command): number {
   return typeLevels[encodedTypeOf(command)];
 }

@@ -12,8 +12,8 @@ export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
 }
 
 /**
- * A session keeps the payload of a result, to answer retries. This function creates the record with which `KeptPayloads`
- * tracks the size and the log index of that payload.
+ * Creates the object with which `KeptPayloads` tracks the size and the log index of one payload. A payload is the data of a
+ * command's result, which a session keeps to answer retries.
  */
 export function newPayload<Owner>(
   owner: Owner,
@@ -25,8 +25,8 @@ export function newPayload<Owner>(
 }
 
 /**
- * Sessions keep the payloads of results, to answer retries. When these payloads take too much memory, the oldest are
- * dropped. This class tracks their sizes and their order in the log. The bytes themselves stay in the sessions.
+ * Tracks the sizes and the log order of the result payloads that sessions keep to answer retries. When the payloads take too
+ * much memory, the session table uses this order to drop the oldest. The bytes themselves stay in the sessions.
  */
 export class KeptPayloads<Owner> {
   readonly #inOrder = new LinkedList<KeptPayload<Owner>>();

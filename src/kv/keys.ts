@@ -29,8 +29,8 @@ export const configurationKey: Bytes = toUtf8("c");
 export const metaKey: Bytes = toUtf8("m");
 export const sessionPrefix: Bytes = toUtf8("s");
 /**
- * The store key for the secrets that sign login tokens. It sorts after all other replicated keys, so that a backup can omit
- * the secrets by stopping here.
+ * The store key for the secrets that sign login tokens. It sorts after all other replicated keys, so a backup can omit the
+ * secrets by stopping before this key.
  */
 export const signingKeysKey: Bytes = toUtf8("us");
 /** The prefix of store keys that are private to this node and not replicated. They sort after all replicated keys. */
@@ -52,8 +52,8 @@ export function sessionKey(name: string): Bytes {
 }
 
 /**
- * Extracts the session name from a store key made by `sessionKey`. Returns undefined for any other key. Uses
- * `fromUtf8Strict`, because the default UTF-8 decoder would drop a byte order mark at the start of the name.
+ * Extracts the session name from a store key made by `sessionKey`. Returns undefined for any other key. Keeps a byte order
+ * mark at the start of the name. Throws DecodeError if the name is not UTF-8.
  */
 export function sessionNameOf(key: Bytes): string | undefined {
   if (key[0] !== sessionByte) return undefined;

@@ -15,7 +15,7 @@ export const leaseLevel = 3;
 /** The feature level from which a cluster supports users and roles. */
 export const usersLevel = 4;
 
-/** The level that a cluster needs for the command `test`. Only tests start servers that support this level. */
+/** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: number = supportedLevel + 1;
 
 /**
@@ -28,8 +28,8 @@ export function checkLevel(what: string, level: number, supported: number): void
 }
 
 /**
- * Returns a KvraftError (LEVEL) when `level` is above the highest supported one, else undefined. `what` names the thing
- * that has this level.
+ * Returns a KvraftError (LEVEL) if the feature level `level` is above `supported`, otherwise undefined. `what` is the
+ * subject for the error message, for example "the stored state".
  */
 export function problemOfLevel(what: string, level: number, supported: number): KvraftError | undefined {
   if (level <= supported) return undefined;

@@ -54,7 +54,7 @@ export function mayVisit(visits: number, bytes: number, limits: PageLimits): boo
   return visits % visitsPerCheck !== 0 || limits.hasTime();
 }
 
-/** A range read returns its result in parts, called pages. This class encodes the rows of one page. */
+/** Encodes the rows of one page. A page is one part of the result of a range read. */
 class PageWriter {
   /** The number of keys that were found. */
   count = 0;

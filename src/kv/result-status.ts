@@ -13,14 +13,15 @@
  * - `ErrBusy`           a queue is full; nothing was appended
  * - `ErrTooLarge`       the key or the value is over a limit; nothing was appended
  * - `ErrMembers`        the members cannot be changed like this; nothing was changed
- * - `ErrSnapshot`       the snapshot that was to be read is not there any more
+ * - `ErrSnapshot`       the requested snapshot no longer exists
  * - `ErrBehind`         a learner cannot become a voter yet: it has not caught up; nothing was changed
  * - `ErrNotNumber`      the value is not a signed 64-bit decimal number, so nothing can be added to it; nothing was changed
  * - `ErrOverflow`       the sum does not fit into 64 bits; nothing was changed
  * - `ErrTooMuch`        the command visits too many keys, or changes or returns too many bytes; nothing was changed
  * - `ErrResultGone`     the command was applied before, and its answer is not kept any more
- * - `ErrLevel`          the cluster has a lower level than the command or the server needs; nothing was appended
- * - `ErrCompacted`      the revision to read is older than all that are kept; the refusal tells the oldest one
+ * - `ErrLevel`          the cluster's feature level is too low for the request, or too high for a joining server; nothing
+ *                       was appended
+ * - `ErrCompacted`      the requested revision is no longer kept; the reply names the oldest revision that is kept
  * - `ErrFutureRevision` the revision to read is newer than the present one
  * - `ErrRevision`       history cannot be compacted up to this revision: it is gone already, or does not exist yet; nothing
  *                       was changed

@@ -52,8 +52,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * The data that this session's commands have returned, kept to answer retries, oldest first. Most sessions have no such
-   * data, so the array is created on first use. All sessions share one memory limit for this data.
+   * The size and log index of each payload in `results`, oldest first. All sessions share one memory limit for payloads.
+   * Most sessions have no payloads, so the array is created on first use.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -174,8 +174,8 @@ export class SessionTable {
   }
 
   /**
-   * Called when these users lose permissions. Their sessions keep results for retries, which may contain values that the
-   * users may no longer read. So this method drops that data, and a retry gets ErrResultGone. The results of failed commands
+   * Drops the result data that the sessions of these users keep for retries. A retry then gets ErrResultGone. Call when the
+   * users lose permissions, because the data may contain values that they may no longer read. The results of failed commands
    * stay, because they contain no values.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
@@ -369,8 +369,8 @@ function decodeSession(name: string, record: Bytes): Session {
 }
 
 /**
- * A session saves the results of its commands, to answer retries. This function decodes the result of command number
- * `sequence` into `session.results`. If the result has a payload, also lists it in `session.payloads`.
+ * Decodes the stored result of command number `sequence`, and appends it to `session.results`, which answers retries. If the
+ * result has a payload, also lists the payload in `session.payloads`.
  */
 function decodeKeptResult(reader: ByteReader, session: Session, sequence: number): void {
   const status = statusOf(reader.u8());

@@ -24,16 +24,16 @@ export const sessionNameBytesMax = 64;
  */
 export const commandTimeMsMax = 8_640_000_000_000_000;
 /**
- * The servers keep the result of a command, so that they can answer a retry. If the result has more than this many bytes of
- * data, they do not keep the data, and a retry gets ErrResultGone.
+ * The maximum size, in bytes, of a result's data (payload) that the servers keep to answer a retry. They do not keep larger
+ * data, and a retry then gets ErrResultGone.
  */
 export const keptPayloadBytesMax = 1024;
 /**
- * Sessions keep the payloads of results, to answer retries. If all payloads together take more than this many bytes, the
- * oldest are dropped. Each payload counts as its size plus `keptPayloadOverheadBytes`.
+ * The maximum total size, in bytes, of the result data (payloads) that all sessions keep to answer retries. Above this
+ * limit, the oldest payloads are dropped. Each payload counts as its size plus `keptPayloadOverheadBytes`.
  */
 export const keptPayloadsBytesMax = 32 * 1024 * 1024;
-/** Sessions keep the payloads of results, to answer retries. Each payload needs about this many extra bytes of memory. */
+/** The estimated bookkeeping memory, in bytes, for each result payload that a session keeps to answer retries. */
 export const keptPayloadOverheadBytes = 128;
 /**
  * The maximum number of keys that one transaction may visit.
@@ -89,13 +89,16 @@ export const expireBytesMax = 4 * 1024 * 1024;
 export const usersMax = 4096;
 /** At most this many roles exist. Every replica holds them in memory. */
 export const rolesMax = 4096;
-/** The list of all users and roles must fit into one reply. Once they take this many bytes, nothing more can be added. */
+/**
+ * When all users and roles together take this many bytes, no user, role or grant can be added. The limit makes sure that the
+ * list of all users and roles fits into one reply.
+ */
 export const userBytesMax = 1024 * 1024;
 /** The maximum number of roles per user. It bounds the time for merging their permissions, which blocks the event loop. */
 export const userRolesMax = 32;
 /** The maximum number of permissions per role. It bounds the cost of changing a role, which rewrites the whole list. */
 export const rolePermissionsMax = 256;
-/** A permission covers a range of keys. To keep checks fast, each bound of that range has at most this many bytes. */
+/** The maximum length, in bytes, of the start or end of a permission's key range. It keeps permission checks fast. */
 export const boundBytesMax = 1024;
 /** The state machine remembers this many recent `kvraft auth reset` ids, so that it does not apply a reset twice. */
 export const resetsKept = 16;

@@ -176,8 +176,8 @@ export class StateMachine {
   }
 
   /**
-   * The cluster measures leases with its own clock (replica/cluster-time.ts). Add this many ms to that clock to get the
-   * cluster's wall time. Only a `clock` command changes the offset, so all replicas agree on it.
+   * The cluster's wall time minus its lease clock, in ms. The lease clock is the clock by which leases expire
+   * (replica/cluster-time.ts). Only a `clock` command changes the offset, so all replicas agree on it.
    */
   get wallOffsetMs(): number {
     return this.#state.wallOffsetMs;
@@ -269,7 +269,7 @@ export class StateMachine {
     return this.#noteResult(data, result);
   }
 
-  /** Goes on with the command that `applyCommand` has not finished. Returns undefined when it is still not finished. */
+  /** Continues the command that `applyCommand` has paused. Returns its result, or undefined if the command pauses again. */
   continueCommand(): Result | undefined {
     assert(this.#running !== undefined, "a command is continued that has begun");
     this.#stepsLeft = sliceSteps;
@@ -333,8 +333,8 @@ export class StateMachine {
   }
 
   /**
-   * A client may send the same command twice. This method looks up the command's sequence number in the client's session. It
-   * returns the action: apply, refuse, or repeat the saved result. Changes nothing. The leader calls it before proposing.
+   * Returns what to do with a command that may be a retry: apply it, refuse it, or repeat its saved result. Looks up the
+   * command's sequence number in the client's session, and changes nothing. The leader calls this method before proposing.
    */
   admit(stamp: SessionStamp, principal: number): Admission {
     return this.#sessions.admit(stamp, principal, this.#state.clockMs);
@@ -389,8 +389,8 @@ export class StateMachine {
   }
 
   /**
-   * A command is committed, but its sender has lost the permission. Skips the command and returns ErrPermissionLost. The
-   * session still records this result. Otherwise the client's later commands would be refused as out of order.
+   * Skips a committed command whose sender has lost the permission, and returns ErrPermissionLost. The session still records
+   * this result. Otherwise the client's later commands would be refused as out of order.
    */
   #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
     const denial = plainResult("ErrPermissionLost", this.revision);

@@ -88,8 +88,8 @@ export function copyBytes(bytes: Bytes): Bytes {
 }
 
 /**
- * Prevents a small view (`bytes`) from keeping its large buffer (`chunk`) in memory. Returns a copy of `bytes` if `chunk` is
- * over 1 KiB and more than twice as long as `bytes`. Otherwise returns `bytes` itself.
+ * Returns a copy of the view `bytes` if its buffer, `chunk`, is over 1 KiB and more than twice as long as `bytes`. Otherwise
+ * returns `bytes` itself. The copy prevents a small view from keeping a large buffer in memory.
  *
  * The caller passes `chunk` because reading `bytes.buffer` allocates an object, which is slower than most copies.
  */

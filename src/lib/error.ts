@@ -5,7 +5,7 @@
  * - `CONFIG`           the configuration cannot be used
  * - `USAGE`            the command line cannot be understood
  * - `CORRUPTION`       the bytes on disk are not the bytes that were written
- * - `FORMAT`           another version of the format wrote the file
+ * - `FORMAT`           the file has a format version that this build cannot read
  * - `LEVEL`            the cluster, the data folder or the backup uses features that only a newer build supports
  * - `IDENTITY`         the data folder belongs to another node or cluster, or has lost a part of its content
  * - `LOCKED`           another process uses the data folder

@@ -17,8 +17,8 @@ export class Ballot {
 }
 
 /**
- * Avoids a split vote between two pre-candidates. Returns true if their logs end with the same entry and `own` has the
- * higher id. `own` then refuses its pre-vote to `other`.
+ * Whether the pre-candidate `own` has priority over the pre-candidate `other`: their logs end with the same entry, and `own`
+ * has the higher id. If so, `own` refuses its pre-vote to `other`, which avoids a split vote.
  *
  * A node uses this rule only for a short time after it starts its pre-vote. Otherwise a node that has a high id but cannot
  * win would block the other pre-candidates forever.

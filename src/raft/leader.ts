@@ -209,8 +209,8 @@ export class Leader {
   }
 
   /**
-   * Resets what this leader knows about the log of a follower. Called when the follower's process has exited, because it
-   * may restart with fewer entries on its disk.
+   * Resets what this leader knows about the log of a follower. Called when the follower's process has exited, because the
+   * follower may restart with fewer entries on its disk.
    */
   forget(id: NodeId): void {
     if (this.#progress.has(id))

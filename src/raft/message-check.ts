@@ -31,8 +31,9 @@ const twoHistories =
   'save the better history with "kvraft snapshot save FILE --data-dir FOLDER", and restore it into empty folders';
 
 /**
- * The most by which one message may raise this node's term. Without a limit, a forged message could jump to `termMax` and
- * make further elections impossible. A real cluster would need 58 days of elections, one every 300 ms, to get this far.
+ * The largest amount by which one message may raise this node's term. Without a limit, a forged message could raise the term
+ * to `termMax` and make further elections impossible. With one election every 300 ms, a real cluster would need 58 days to
+ * raise its term by this amount.
  */
 const termStepMax = 2 ** 24;
 

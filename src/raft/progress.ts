@@ -38,8 +38,8 @@ export class Progress {
   sentContext = 0;
   sentCommit: Index = 0;
   /**
-   * To confirm reads, the leader sends extra heartbeats. This flag asks it to send the next one to this follower. To save
-   * messages, only the fastest followers of the last round have the flag. Each periodic heartbeat sets it for all followers.
+   * Whether the leader sends this follower the next extra heartbeat that confirms reads. To save messages, only the fastest
+   * followers of the last heartbeat round have this flag. Each periodic heartbeat sets the flag for all followers.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */

@@ -23,7 +23,7 @@ export class RaftLog {
   #applied: Index;
   /**
    * The last entry of a newly installed snapshot. The log begins after this entry, and the old entries on disk are ignored.
-   * Undefined again once the log on disk has been reset, too.
+   * The field becomes undefined again when the log on disk has been reset, too.
    */
   #start: EntryId | undefined;
   /** True while the disk write that discards the old log after a snapshot install is in flight. */
@@ -183,8 +183,8 @@ export class RaftLog {
   }
 
   /**
-   * After a snapshot has replaced the log, the log on disk must be reset, too. This method then returns the snapshot's last
-   * entry, once. The caller must pass it as `start` of the next write. All other calls return undefined.
+   * Returns the last entry of a snapshot that has replaced the log, once for each such snapshot. All other calls return
+   * undefined. The caller must pass the entry as `start` of the next write, which resets the log on disk, too.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;

@@ -151,8 +151,8 @@ export class Raft {
   }
 
   /**
-   * Starts to transfer the leadership to the voter `to`, or to the voter with the longest log (thesis 3.10). Proposals
-   * are refused as busy until the transfer ends. Returns false if no such voter has answered lately.
+   * Starts to transfer the leadership to the voter `to`, by default to the voter that has acknowledged the most entries
+   * (thesis 3.10). Proposals are refused as busy until the transfer ends. Returns false if no such voter has replied lately.
    */
   transferLeadership(to?: NodeId): boolean {
     return this.#leadership?.transferTo(to) ?? false;
@@ -197,7 +197,7 @@ export class Raft {
     return { ok: true };
   }
 
-  /** Resets the match index of node `id`. Call when its process has exited: the next one may find fewer entries on disk. */
+  /** Resets the match index of node `id`. Call when its process has exited, because it may restart with a shorter log. */
   forget(id: NodeId): void {
     this.#leadership?.forget(id);
   }
@@ -565,7 +565,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Call when the commit index may have moved. If the leader's removal as a voter is committed, it steps down (paper 6). */
+  /** Call when the commit index may have moved. A leader steps down once its removal as a voter is committed (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);

@@ -128,8 +128,8 @@ export interface AppendEntriesReply extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly kind: "heartbeat";
   /**
-   * The leader's commit index, but at most the last index that this follower has acknowledged. So a follower with a shorter
-   * log has lost entries from its disk. The value is 0 until the leader has committed an entry in its own term.
+   * The leader's commit index, but at most the last index that this follower has acknowledged. So if the follower's log ends
+   * before this index, its disk has lost entries. The value is 0 until the leader has committed an entry in its own term.
    */
   readonly commit: Index;
   /** The number of this heartbeat round. Followers send it back. Replies from a quorum confirm the reads of this round. */
@@ -152,8 +152,8 @@ export interface HeartbeatReply extends Envelope {
   /** The follower's wall clock, in ms since 1970. Raft ignores it; replica/cluster-time.ts sets and reads it. */
   timeMs?: number | undefined;
   /**
-   * The oldest database revision that the follower's clients are still reading. The leader delays compacting that revision.
-   * The Raft core ignores this field.
+   * The oldest database revision that the follower's clients are still reading. The leader waits before it discards that
+   * revision from the history. The Raft core ignores this field.
    */
   revisionInUse?: number | undefined;
 }

@@ -15,7 +15,7 @@
  *
  * The checksums form a chain: headerCrc covers payloadCrc and link, so the last headerCrc depends on every batch.
  *
- * Both checksums start from a seed that is made of the cluster id and the node id. A user may store a value that
+ * Both checksums start from a seed that is made of the cluster id and the node id. A client may store a value that
  * contains a copy of another node's log. Because of the seed, those bytes do not look like a batch of this log.
  *
  * Example: the first batch of a new log of cluster 00000000000000c1 and node 00000000000000a1. It contains the hard

@@ -34,8 +34,8 @@ export interface LogOptions {
    */
   readonly openSegmentsMax: number;
   /**
-   * The log must reach the batch (log write) with this number, because that batch was synced. Otherwise opening fails: the
-   * log is an old copy, or has lost its newest files. 0 turns the check off.
+   * The number of a batch (log write) that is known to be synced; 0 turns the check off. If the log ends before this batch,
+   * opening fails, because the log is an old copy or has lost its newest files.
    *
    * The node keeps this number outside the log, in the file `admitted`.
    */

@@ -18,7 +18,7 @@ import { StoredSegment } from "./stored-segment.ts";
 export type SegmentStart = Pick<SegmentHeader, "firstIndex" | "previousTerm" | "hardState">;
 
 /**
- * When a write to the log opens a new segment file:
+ * Says when a write to the log starts a new segment file:
  *
  * - `when-full`: only if the write does not fit into the current segment
  * - `now`: always

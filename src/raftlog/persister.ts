@@ -27,8 +27,8 @@ export interface SavedState {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   /**
-   * The last entry of a snapshot that was just installed. If set, `save` discards the old log and writes a new one, in which
-   * `entries` follow `start`. The commit index rises to at least `start.index`. Term and vote stay the same unless
+   * The last entry of a snapshot that was just installed. If set, `saveRaftState` discards the old log and writes a new one,
+   * in which `entries` follow `start`. The commit index rises to at least `start.index`. Term and vote stay the same unless
    * `hardState` changes them.
    */
   readonly start?: EntryId | undefined;
@@ -380,7 +380,7 @@ export class Persister implements LogView {
     return end;
   }
 
-  /** The next write of `save` may have to start a new segment file. Returns the header fields for that file. */
+  /** Returns the header fields for a new segment file, in case the next write of `save` has to start one. */
   #startOf(save: Save): SegmentStart {
     const { entries, written, start } = save;
     if (written === 0 && start !== undefined) return this.#startAfter(start);

@@ -257,8 +257,8 @@ export class LogScan {
   }
 
   /**
-   * Called when `reader` finds no valid batch at its offset. If the log simply ends there, does nothing. If the last write
-   * was interrupted, sets `torn`. If the log is damaged, throws.
+   * Decides why `reader` has found no valid batch at its offset. If the log simply ends there, does nothing. If the last
+   * write was interrupted, sets `torn`. If the log is damaged, throws.
    */
   #checkEnd(
     segment: StoredSegment,

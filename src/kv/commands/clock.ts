@@ -4,7 +4,10 @@ import { CommandHead, checkTime } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** Sets the wall time that all members share. Between two such commands, it advances with the clock that expires leases. */
+/**
+ * Sets the wall time that all members share. Between two `clock` commands, the wall time advances with the lease clock (the
+ * clock by which leases expire).
+ */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";
   /** The wall time at which the leader proposed this command, in ms since 1970. */

@@ -20,7 +20,10 @@ export class UsersCommand extends CommandHead {
   }
 }
 
-/** Applies a change of users or roles. They have their own revision counter, so the database's revision stays the same. */
+/**
+ * Applies a change of users or roles. The database's revision stays the same, because users and roles have their own
+ * revision counter.
+ */
 export function executeUsers(state: State, command: UsersCommand): Result {
   const { users, revision } = state;
   // Look up the sender's name before applying the change, because the change may delete that user.

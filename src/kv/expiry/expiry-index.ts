@@ -83,8 +83,8 @@ export function keyOfRow(row: Bytes): Bytes {
 }
 
 /**
- * A row of the expiry index says that a key expires within a time interval. Returns whether the time `expires` is in that
- * interval. `row` is the row's key, and contains the start time. The interval is `2 ** value[0]` ms long.
+ * Returns whether the time `expires` lies in the time interval of a row of the expiry index. The row's key, `row`, contains
+ * the start of the interval. The interval is `2 ** value[0]` ms long.
  */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);

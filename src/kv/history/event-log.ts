@@ -15,12 +15,14 @@ import {
   writeRowHead,
 } from "./event-row.ts";
 
-/** Events (changes of keys) are stored in batches, one per row of the store. A batch covers at most this many revisions. */
+/**
+ * The maximum number of revisions in one row of events. A row is a batch of events (changes of keys) under one store key.
+ */
 const rowRevisionsMax = 64;
 /**
- * A row of events lists changed keys, but not their values. So a small row can stand for a lot of written data. A new row
- * starts after clients have written about this many bytes of keys and values, or after `rowMsMax`. Without these limits,
- * automatic compaction would be imprecise: it measures the size and age of the history in whole rows.
+ * A new row of events starts after clients have written about this many bytes of keys and values, or after `rowMsMax`.
+ * Automatic compaction measures the size and age of the history in whole rows, so it would be imprecise without these
+ * limits. The row's own size is not enough as a limit, because a row lists the changed keys without their values.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -73,8 +75,8 @@ export class EventLog {
   /** The number of revisions that end in `#row`. The events of one large revision can span several rows. */
   #revisions = 0;
   /**
-   * The events of one revision may be split across several rows of the store. This field holds the latest revision with more
-   * than one event. If a new row starts with that revision, the row gets the next `part` number.
+   * The latest revision with more than one event. Its events may be split across several rows of the store. If a new row
+   * starts with this revision, the row gets the next `part` number.
    */
   #unfinished = 0;
   #bytes = 0;
@@ -103,8 +105,8 @@ export class EventLog {
   }
 
   /**
-   * The store keeps events in batches (rows). Loads the last row, so that new events can be appended to it.
-   * `bytes` is the approximate size of all changes since the history began. Throws DecodeError if the row is damaged.
+   * Loads the last row (batch of events) from the store, so that new events can be appended to that row. `bytes` is the
+   * approximate size of all changes since the history began. Throws DecodeError if the row is damaged.
    */
   load(bytes: number): void {
     this.#row.clear();
@@ -134,8 +136,8 @@ export class EventLog {
   }
 
   /**
-   * The store keeps events in batches (rows). Writes the newest row if it has changed, even if it is not
-   * full yet. `revision` is the sequence number for this write.
+   * Writes the newest row (batch of events) to the store if the row has changed, even if it is not full yet. `revision` is
+   * the sequence number for this write.
    */
   save(revision: number): void {
     if (this.#isSaved) return;
@@ -158,9 +160,9 @@ export class EventLog {
   }
 
   /**
-   * Events are stored in batches, called rows. Finds the newest row that passes the test `isOld`, and returns its first
-   * revision. Returns undefined if no row passes.
-   * This is a binary search over the revisions `first` to `last`. So if a row passes, all earlier rows must pass, too.
+   * Returns the first revision of the newest row (batch of events) that passes the test `isOld`, or undefined if no row
+   * passes. This is a binary search over the revisions `first` to `last`. So if a row passes, all earlier rows must pass,
+   * too.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);

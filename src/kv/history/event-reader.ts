@@ -31,14 +31,14 @@ export interface EventRow {
 }
 
 /**
- * Returns an iterator over the stored events. It stops at tombstones, too. A normal iterator reads on until it finds a live
- * key. That could take seconds, because millions of deleted client keys may follow the last event.
+ * Returns an iterator over the stored events that also stops at tombstones. A normal iterator skips tombstones until it
+ * finds a live key. That could take seconds, because millions of deleted client keys may follow the last event.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
 }
 
-/** The store keeps events in batches, one per row. Returns the newest batch, or undefined if there is none. */
+/** Returns the newest row (batch of events) in the store, or undefined if there is none. */
 export function lastRow(store: Store): EventRow | undefined {
   const iterator = newEventIterator(store);
   try {
@@ -50,8 +50,8 @@ export function lastRow(store: Store): EventRow | undefined {
 }
 
 /**
- * One row of the store holds the events of several revisions. Returns the position and header of the last row that starts
- * at or before `revision`. Falls back to the first row, or to undefined if there are no rows.
+ * Returns the position and header of the last row (batch of events) that starts at or before `revision`. If all rows start
+ * later, uses the first row. Returns undefined if there are no rows.
  */
 export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & RowHead) | undefined {
   seekRow(iterator, revision);
@@ -121,8 +121,8 @@ function* eventsIn({ place, row }: EventRow): Generator<Event> {
 }
 
 /**
- * One row of the store can hold the events of several revisions. Moves `iterator` to the row in which the events of
- * `revision` would begin. If all rows are newer than `revision`, moves it to the first row.
+ * Moves `iterator` to the row (batch of events) in which the events of `revision` would begin. If all rows are newer than
+ * `revision`, moves `iterator` to the first row.
  */
 function seekRow(iterator: StoreIterator, revision: number): void {
   const key = eventRowKey({ revision, part: 0 });

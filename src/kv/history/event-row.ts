@@ -31,7 +31,7 @@ export interface RowHead {
 }
 
 /**
- * The store keeps events in batches, one batch per row. `revision` is the revision of the row's first event. `part` is
+ * The position of a row (batch of events) in the store. `revision` is the revision of the row's first event. `part` is
  * normally 0. If the events of a revision do not fit into one row, they continue in rows with `part` 1, 2, and so on.
  */
 export interface RowPlace {
@@ -81,7 +81,7 @@ export function writeRowHead(writer: ByteWriter, { timeMs, wallMs, bytesBefore }
   writer.u53(bytesBefore);
 }
 
-/** One row of the store holds a batch of events (changes of keys). Decodes the header of such a row. Throws DecodeError. */
+/** Decodes the header of a row, which is a stored batch of events (changes of keys). Throws DecodeError. */
 export function readRowHead(reader: ByteReader): RowHead {
   const found = reader.u8();
   if (found !== format) throw new DecodeError(`a row of events has format ${found}, ${format} is known`);

@@ -66,7 +66,10 @@ export interface EventPage {
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
-/** One request may carry this many watch commands (open, resume, progress, close). They block the server for about 1 ms. */
+/**
+ * The maximum number of watch commands (open, resume, progress, close) in one request. This many commands block the server
+ * for about 1 ms.
+ */
 export const ordersMax = 512;
 /** The maximum number of watches per connection. It keeps one client from taking all the watches that a server allows. */
 export const clientWatchesMax = 20_000;

@@ -201,8 +201,8 @@ export class LeaseTable {
 }
 
 /**
- * A lease caches whether a user may read all its keys, and whether the user may write them all. It keeps at most this many
- * such results. That is enough, because few users share a lease.
+ * The maximum number of permission checks whose results a lease caches. One result says whether a user may read all keys of
+ * the lease, or whether a user may write them all. The limit is high enough, because few users share a lease.
  */
 const checksMax = 8;
 

@@ -57,15 +57,15 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. It records long
- * runs of tombstones in the cache `deleted`, and jumps over the runs that are already in that cache.
+ * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. This class adds
+ * each long series of tombstones to the cache `deleted`, and skips each series that is already in that cache.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;
   readonly #deleted: DeletedParts;
   /**
-   * The scan remembers long runs of tombstones, so that later scans can skip them. `#rowStart` is the first key of the
-   * current run, and `#rowKeys` counts its tombstones.
+   * `#rowStart` is the first key of the current series of consecutive tombstones, and `#rowKeys` counts these tombstones.
+   * The scan remembers a long series, so that later scans can skip it.
    */
   #rowStart: Bytes | undefined;
   #rowKeys = 0;

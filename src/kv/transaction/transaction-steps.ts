@@ -207,9 +207,9 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // If no key has an expiry, skip the read below. It counts towards `readBytesMax`, and older builds never do it.
-    // With it, a transaction could fail on new replicas but succeed on old ones. Keys can have an expiry only from feature
-    // level 3 on, when no such old replica is left.
+    // If no key has an expiry, skip the read below. Older builds never do this read, and it counts towards `readBytesMax`.
+    // So the read could make a transaction fail on new replicas but succeed on old ones. Keys can have an expiry only from
+    // feature level 3 on, when no such old replica is left.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
@@ -316,7 +316,10 @@ export class TransactionSteps {
   }
 }
 
-/** Whether an error status (never pass OK) counts as a failure. For a get or a delete, a missing key is a normal result. */
+/**
+ * Whether an operation that ended with `status` has failed. `status` must not be OK. For a get or a delete, a missing key is
+ * a normal result.
+ */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");
 }

@@ -188,8 +188,8 @@ export function checkTransaction(reader: ByteReader, size = new Size()): boolean
 }
 
 /**
- * Decoding a transaction blocks the event loop, so the size of a transaction is limited. This class counts comparisons,
- * operations and nesting depth during decoding. It throws DecodeError when a count exceeds its limit.
+ * Counts the comparisons, operations and nesting depth of a transaction during decoding. Throws DecodeError when a count
+ * exceeds its limit. The limits are needed because decoding blocks the event loop.
  */
 class Size {
   /** Whether `checkTransaction` has found an operation that uses a lease or an expiry. */

@@ -19,8 +19,8 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * A client has retried a command that was already applied. Returns the saved result, `kept`. However, the user may have lost
- * the permission for the command since then. If so, and `kept` is a success that contains data, returns ErrResultGone.
+ * Returns the answer to a retry of a command that was already applied. Normally the answer is the saved result, `kept`. It
+ * is ErrResultGone if `kept` is a success that contains data, and the user no longer has the permission for the command.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;

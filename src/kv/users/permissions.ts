@@ -157,8 +157,8 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
 }
 
 /**
- * A `leases` or `lease-keys` read asks for a range of keys, and each of these keys begins with a lease id. If the whole
- * range lies within one lease id, returns that id. Otherwise returns undefined.
+ * Returns the lease id with which all keys of the range begin, or undefined if the range may cover several leases. The range
+ * comes from a `leases` or `lease-keys` read, in which each key begins with a lease id.
  */
 export function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
   if (start.length < leaseIdBytes) return undefined;
