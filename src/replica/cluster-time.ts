@@ -12,20 +12,17 @@ import type { Message, NodeId, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
- * If all nodes restart, the clock that expires leases jumps back to the last time in the log. To keep this jump small, an
- * idle leader writes the time to the log at this interval, in ms.
+ * The interval, in ms, at which an idle leader writes the time to the Raft log. If all nodes restart, the clock that expires
+ * leases jumps back to the last time in the log. Regular writes keep this jump small.
  */
 const clockEntryEveryMs = 60_000;
-/**
- * If all nodes restart, the clock by which leases expire goes back to the last time in the Raft log. So while leases exist,
- * an idle leader logs the time at this interval, in ms. A restart then extends a lease by at most this interval.
- */
+/** Replaces `clockEntryEveryMs` while leases exist. A restart of all nodes then extends a lease by at most this many ms. */
 const leasedClockEntryEveryMs = 5_000;
 /** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
 const wallCheckEveryMs = 1_000;
 /**
- * The cluster's wall time follows the median of the voters' wall clocks. When the two differ by this many ms or more, the
- * leader corrects the cluster's wall time.
+ * The leader corrects the cluster's wall time when it differs by this many ms or more from the median of the voters' wall
+ * clocks.
  */
 const wallOffMsMax = 100;
 
@@ -54,8 +51,8 @@ export interface ClusterTimeOptions {
 interface Voter {
   heardAtMs: number;
   /**
-   * A voter reports its wall clock in some replies. `wallMs` is the last report, in ms since 1970, or undefined before the
-   * first one. `wallAtMs` is when that report arrived, on the leader's monotonic clock.
+   * `wallMs` is the wall time that the voter last reported, in ms since 1970, or undefined before its first report.
+   * `wallAtMs` is when that report arrived, on the leader's monotonic clock.
    */
   wallMs: number | undefined;
   wallAtMs: number;
@@ -82,10 +79,7 @@ export class ClusterTime {
    */
   #leaseMs = 0;
   #atMs = 0;
-  /**
-   * The lease clock pauses when the leader loses its quorum or stops applying entries. It cannot pause before this monotonic
-   * time, in ms. This field caches `#stopsAtMs`.
-   */
+  /** The lease clock runs at least until this monotonic time, in ms. Caches the result of `#stopsAtMs`. */
   #runsUntilMs = 0;
   /**
    * When this leader last made progress (monotonic clock, in ms). Progress means that it applied entries, or had none to
@@ -121,7 +115,9 @@ export class ClusterTime {
     this.#options = options;
   }
 
-  /** The members share a clock that expires leases. Returns an estimate of its current time, in ms. Clients get this. */
+  /**
+   * An estimate of the current time on the cluster's clock that expires leases, in ms. This is the time that clients get.
+   */
   get leaseMs(): number {
     const nowMs = this.#options.clock.monotonicMs();
     this.#follow(nowMs);
@@ -261,8 +257,8 @@ export class ClusterTime {
   }
 
   /**
-   * Each heartbeat tells the followers the time on the clock that expires leases. Returns that time.
-   * Clients cannot renew leases until a new leader serves requests. So until then, the leader repeats the last known time.
+   * Returns the time for the next heartbeat, in ms on the clock that expires leases. A new leader repeats the last known
+   * time until it serves requests, because clients cannot renew leases before that.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;

@@ -26,8 +26,8 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * To detect corruption, nodes compare hashes of their state at certain log indexes. A node keeps the hashes for this many of
- * the newest indexes. If it lags further behind, it has nothing to compare with until it catches up.
+ * A node keeps the state hashes for this many log indexes, the newest ones. If the node lags further behind its peers, it
+ * has nothing to compare with until it catches up.
  */
 const checkpointsMax = 64;
 

@@ -15,8 +15,8 @@ export interface TimedWrite {
 }
 
 /**
- * To measure commit latency, the meter needs the start time of each log write until it commits. It keeps the times of this
- * many recent writes. Usually only a few are uncommitted.
+ * The meter keeps the times of this many recent log writes. To measure commit latency, it needs the start time of each write
+ * until that write commits. Usually only a few are uncommitted.
  */
 const timedWritesMax = 1024;
 

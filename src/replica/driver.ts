@@ -77,13 +77,13 @@ const applySliceBytesMax = 128 * 1024;
  */
 const applyTurnMs = 4;
 /**
- * Before a memtable flush, the driver saves the changed client sessions to the store. It saves about this many at a time, so
- * that it does not block the event loop for long.
+ * About how many changed client sessions the driver saves to the store in one step, before a memtable flush. Small steps do
+ * not block the event loop for long.
  */
 const saveSliceSessions = 512;
 /**
- * Before a memtable flush, the driver must save all changed client sessions. Meanwhile it applies entries, which change more
- * sessions. So it applies at most this many bytes of entries at a time. Otherwise the saving might never finish.
+ * The most bytes of entries that the driver applies in one step while it saves client sessions for a memtable flush. Applied
+ * entries change more sessions, so without this limit the saving might never finish.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -156,8 +156,8 @@ export class Driver {
   #hasWaited = false;
   #workerSlices = 0;
   /**
-   * The driver regularly tells the store whether the write load is low. `#writeRateTicks` counts the ticks since the last
-   * report. `#writeRateIndex` was the applied index at that report.
+   * `#writeRateTicks` counts the ticks since the driver last told the store whether the write load is low. `#writeRateIndex`
+   * was the applied index at that time.
    */
   #writeRateTicks = 0;
   #writeRateIndex = 0;

@@ -16,9 +16,9 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * Keys can expire faster than the leader deletes them, so that it deletes them later and later. The leader tolerates it
- * when this delay grows by `delayStepMs`. For each further `delayStepMs`, it keeps one more `expire` command of maximum
- * size in flight. These commands also slow down the clients' writes.
+ * Controls how the leader speeds up when keys expire faster than it deletes them. The delay between expiry and deletion may
+ * grow by this many ms without any effect. For each further `delayStepMs`, the leader keeps one more `expire` command of
+ * maximum size in flight. These commands also slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /**
@@ -47,8 +47,8 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * During a backlog, keys are deleted some time after they expire. This is the smallest such delay in the current backlog,
-   * in ms. Deleting faster slows down clients, so the leader does it only when the delay grows well above this value.
+   * The smallest delay between expiry and deletion during the current backlog, in ms. Deleting faster slows down clients, so
+   * the leader does it only when the delay grows well above this value.
    */
   #leastDelayMs = 0;
 

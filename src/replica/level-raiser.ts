@@ -11,10 +11,7 @@ import { titleOf } from "./members/profile.ts";
 export interface ClusterLevelOptions {
   /** As the leader, this server does not raise the cluster's feature level above this setting. */
   readonly levelMax: number;
-  /**
-   * The feature level decides which commands the log may contain. This is the level that the cluster had when it was
-   * created. On a server that joined later, it is always 1.
-   */
+  /** The feature level that the cluster had when it was created. On a server that joined later, it is always 1. */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "level">;
@@ -54,8 +51,8 @@ export class ClusterLevel {
   }
 
   /**
-   * Called several times a second. Logs it if the cluster's feature level has risen. The leader also proposes the next
-   * level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
+   * Called several times a second. Logs a message if the cluster's feature level has risen. The leader also proposes the
+   * next level, unless `#obstacleTo` finds a reason against it, such as a member with an old build.
    */
   check(): void {
     const { driver, raft, machine } = this.#options;

@@ -43,8 +43,8 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * To free disk space, this class sometimes schedules a merge of all files of the store. This field holds the store's
-   * oldest revision at the last such time. Another merge is useful only after the store has discarded more revisions.
+   * The store's oldest revision at the time when this class last planned a compaction of the whole store. Another such
+   * compaction is useful only after the store has discarded more revisions.
    */
   #mergedFloor = 0;
   /**

@@ -45,8 +45,8 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * Log entries can be deleted only after a memtable flush. But commands that store nothing never fill the memtable. So the
- * node also flushes when the Raft log has grown by `unsealedMemtables * memtableBytes` since the last flush.
+ * The node flushes the memtable when the Raft log has grown by `unsealedMemtables * memtableBytes` since the last flush. Log
+ * entries can be deleted only after a flush, and commands that store nothing never fill the memtable.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -214,7 +214,7 @@ export class Replica {
     if (this.boots.isAdmitted(nodeId, start.boot.id)) this.addresses.met(nodeId, address);
   }
 
-  /** A peer that dials this node sends its own `host:port` in the handshake. Returns it for the current process of `id`. */
+  /** Returns the `host:port` that the current process of the peer `id` announced when it dialled this node. */
   readonly announcedAddress = (id: NodeId) =>
     this.#options.accepted.addressOf(id, this.boots.admittedBoot(id) ?? "");
 

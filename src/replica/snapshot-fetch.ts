@@ -32,8 +32,8 @@ export interface SnapshotFetchOptions {
     timeoutMs: number,
   ) => Promise<CallResult>;
   /**
-   * A new leader may offer a snapshot while this node still fetches one from the old leader. This node switches only if the
-   * old leader has not answered for at least this many ms.
+   * For how many ms the sender of a snapshot must be silent, at least, before this node aborts the download in favour of a
+   * snapshot that a new leader offers.
    */
   readonly silentMs: number;
   readonly log: (line: string) => void;
@@ -56,9 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * A new leader may offer a snapshot while this node still downloads one from another node. That node may be dead, or only
- * slow. So the download is not aborted until a request has waited this many times as long as the slowest one so far.
- * If the last request has failed, this rule does not apply.
+ * Protects a slow download of a snapshot when a new leader offers another snapshot. This node aborts the download only after
+ * a request has waited this many times as long as the slowest one so far. If the last request has failed, this rule does not
+ * apply.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */

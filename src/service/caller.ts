@@ -18,8 +18,8 @@ export interface Source {
   /** Backpressure: true while this connection has too many buffered replies. The service should then send no more. */
   isBacklogged(): boolean;
   /**
-   * The server counts how much memory each connection uses. Call this with a request's size when the request is queued, and
-   * with the negative size when the request is done.
+   * Adds `bytes` to the memory use that the server counts for this connection. Call this with a request's size when the
+   * request is queued, and with the negative size when the request is done.
    */
   hold(bytes: number): void;
 }

@@ -38,7 +38,9 @@ export interface ClientRequestsOptions {
   readonly isReady: () => boolean;
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
-  /** Handles the requests about members and snapshots. Returns false for an unknown method. */
+  /**
+   * Handles the remaining requests: those about members, snapshots, logins and watches. Returns false for an unknown method.
+   */
   readonly others: (replyTo: ReplyTo, reader: ByteReader, head: RequestHead) => boolean;
   /** Returns the status of this node as JSON. */
   readonly statusJson: () => string;
@@ -224,8 +226,8 @@ class ClientRequest implements Caller, ReplyTo {
   readonly login: Login | undefined;
   readonly arrivedMs: number;
   /**
-   * An old client cannot decode the lease and expiry fields in a transaction's result, so the server removes them. To parse
-   * the result, the server needs the transaction, and keeps it here. Undefined for newer clients.
+   * The request's transaction, kept only if the client is too old to know leases. The server needs it to parse the result,
+   * and to remove the lease and expiry fields that such a client cannot decode.
    */
   olderTransaction: Transaction | undefined;
   protected readonly options: number;

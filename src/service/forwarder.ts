@@ -62,8 +62,8 @@ export class Forwarder {
   }
 
   /**
-   * This node lags too far behind to answer `read`, so it forwards the read to the leader. Exception: a read of type
-   * "index" is a ReadIndex request from a follower that takes this node for the leader. This node refuses it.
+   * Forwards `read` to the leader. Called when this node lags too far behind to answer the read itself. Refuses a read of
+   * type "index" instead: that is a ReadIndex request from a follower that wrongly believes that this node leads.
    */
   read(read: Read): void {
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");

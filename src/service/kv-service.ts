@@ -415,7 +415,8 @@ export class KvService {
   }
 
   /**
-   * Call this when `reads` stop waiting for their ReadIndex, even after a failure. Lowers the counter and returns `reads`.
+   * Subtracts `reads` from `#waitingReads`, and returns `reads`. Call this when they stop waiting for their read index, even
+   * after a failure.
    */
   #countAsReady(reads: readonly Read[]): readonly Read[] {
     this.#waitingReads -= reads.length;
@@ -447,8 +448,8 @@ export class KvService {
 
 const busyText = "Too many requests wait already; try again in a moment";
 /**
- * Before a follower answers a read, it must apply the log up to the read index. If that takes more than this many ms, the
- * follower forwards the read to the leader.
+ * For how many ms a read may wait until this follower has applied the log up to the read index. After that, the follower
+ * forwards the read to the leader.
  */
 const behindMsMax = 200;
 

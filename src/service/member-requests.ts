@@ -112,8 +112,8 @@ export class MemberRequests {
   }
 
   /**
-   * A membership request first waits for a ReadIndex round, which confirms that this node still leads. Call this when the
-   * round `context` has succeeded. Runs the request that waits for this round. Returns false if there is no such request.
+   * Runs the request that waits for the ReadIndex round `context`. Call this when that round has confirmed that this node
+   * still leads. Returns false if no request waits for the round.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

@@ -70,7 +70,7 @@ export class ReadRotation<Read extends Sourced> {
     }
   }
 
-  /** A connection's reads wait while its send buffer is full. Call this when the buffer has room, to resume those reads. */
+  /** Resumes the reads of a connection whose send buffer was full. Call this when the buffer has room again. */
   hasRoomAgain(source: Source): void {
     if (!this.#parked.delete(source)) return;
     const queue = this.#queueOf(source);

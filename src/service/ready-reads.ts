@@ -18,7 +18,7 @@ export interface ReadyReadsOptions {
   readonly driver: Pick<Driver, "applied">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** All pages of a scan read the same revision. Noting it here asks automatic compaction to keep it for the next page. */
+  /** Records the revision of each range read, so that automatic compaction keeps that revision for the next page. */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
 }
 
@@ -40,8 +40,8 @@ export class ReadyReads {
    */
   #untilMs = 0;
   /**
-   * Range reads get limited time in each turn of the event loop. This is their deadline in the current turn, in monotonic
-   * ms. It is 0 until the first range read of the turn.
+   * The deadline for range reads in the current turn of the event loop, in monotonic ms. It is 0 until the first range read
+   * of the turn.
    */
   #pagesUntilMs = 0;
 
@@ -60,7 +60,7 @@ export class ReadyReads {
     this.#pages.add(reads.filter(isPage));
   }
 
-  /** Reads may use only a limited time in each turn of the event loop. Call this when a turn starts, to reset that time. */
+  /** Resets the time budget for reads. Call this when a turn of the event loop starts. */
   turnBegins(): void {
     this.#untilMs = 0;
     this.#pagesUntilMs = 0;
@@ -76,7 +76,7 @@ export class ReadyReads {
     if (this.#hasTimeForPages()) this.#pages.answer(this.#hasTimeForPages);
   }
 
-  /** While a connection's send buffer is full, its reads wait. Call this when the buffer has room, so that they continue. */
+  /** Resumes the reads of a connection whose send buffer was full. Call this when the buffer has room again. */
   hasRoomAgain(source: Source): void {
     this.#small.hasRoomAgain(source);
     this.#pages.hasRoomAgain(source);

@@ -111,7 +111,7 @@ export class Replies {
     if (body === undefined) return;
     const { series, level = 1 } = replyTo.connection.context ?? {};
     const leader = this.#options.leaderAddress();
-    // The client sends such a request again at once, and only that attempt counts in the metrics of requests.
+    // After these two refusals, the client resends the request at once. The request metrics count only the new attempt.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
     if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
     // Replace a status that an older client does not know, because that client would treat the reply as corrupt.

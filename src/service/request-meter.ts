@@ -22,8 +22,8 @@ export interface RequestSeries {
   readonly isWrite: boolean;
   readonly durations: Histogram;
   /**
-   * Requests that arrive together and are answered in the same event loop turn have the same latency, and form a group. This
-   * is the group of the last answered request. Undefined between turns.
+   * The group of the last answered request. Undefined between turns of the event loop. Requests form a group if they arrive
+   * together and are answered in the same turn, because they then have the same latency.
    */
   group: RequestGroup | undefined;
 }
@@ -40,7 +40,7 @@ export interface RequestGroup {
   /** When the requests arrived, in monotonic ms. */
   arrivedMs: number;
   count: number;
-  /** The requests of this group can come from several clients. This is the address of the first one. */
+  /** The client address of the group's first request. The other requests may come from other clients. */
   remote: string;
 }
 
@@ -104,8 +104,8 @@ export class RequestMeter {
   }
 
   /**
-   * Counts one HTTP request that has just ended, however many attempts it has needed. `number` is the RPC method of its
-   * kind.
+   * Counts an HTTP request that has just ended. It counts once, even if it needed several attempts. `number` is the RPC
+   * method that matches the request, for example `method.put`.
    */
   httpEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void {
     const series = this.byProtocol.http[number]!;

@@ -32,13 +32,13 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * A snapshot is fetched in pieces, at a limited rate, so a request for a piece may have to wait. If this many requests
- * already wait, a client gets ErrBusy. A low number is enough, because only a few clients can fetch snapshots at once.
+ * A client's request for a piece of a snapshot gets ErrBusy if this many such requests already wait for the rate limit. A
+ * low number is enough, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
- * A peer's request for a piece of a snapshot may have to wait for the rate limit. If the connection has more than this many
- * unanswered requests, the peer gets ErrBusy instead. Only a process that pretends to be a member sends so many.
+ * A peer's request for a piece of a snapshot gets ErrBusy if it must wait for the rate limit, and its connection has more
+ * than this many unanswered requests. Only a process that pretends to be a member sends so many.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 

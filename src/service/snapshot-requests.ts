@@ -46,8 +46,8 @@ interface Reading {
   sentBytes: number;
   readAtMs: number;
   /**
-   * A snapshot is sent in pieces, numbered from 0. These two fields hold the last piece that was sent, because the receiver
-   * may ask for it again. Before the first piece, `number` is -1.
+   * The last piece that was sent, and its number. The piece is kept because the receiver may ask for it again. Pieces are
+   * numbered from 0. Before the first piece, `number` is -1.
    */
   number: number;
   piece: SnapshotPiece | undefined;
@@ -95,8 +95,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * A member that fetches a snapshot will need the log entries after it, so log compaction must keep them. Returns the log
-   * index of the oldest such snapshot, or Infinity if there is none.
+   * The log index of the oldest snapshot that a member is fetching, or Infinity if there is none. Log compaction must keep
+   * the entries after this index, because the member needs them next.
    *
    * A slow member must not make the log grow forever. So its snapshot is ignored once the log is too large (see
    * `heldLogBytesMin`).
@@ -158,8 +158,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Called periodically. Closes the snapshots that nobody downloads any more. A request for a fresh snapshot waits for a
-   * flush of the store: this method answers it when the flush is done or the time is up.
+   * Called periodically. Closes the snapshots that nobody downloads any more. Also answers the requests for a fresh snapshot
+   * that wait for a flush of the store, once the flush is done or their time is up.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -291,7 +291,7 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * A member that fetches a snapshot will next need the log entries after it, so this node keeps them. But a slow member must
- * not fill the disk. The entries may be dropped once the log reaches this many bytes plus twice the snapshot's size.
+ * Limits how much log this node keeps for a member that fetches a snapshot, so that a slow member cannot fill the disk. The
+ * entries after the snapshot may be dropped once the log reaches this many bytes plus twice the snapshot's size.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

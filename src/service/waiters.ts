@@ -11,7 +11,7 @@ export interface Waiter<Reply> extends EntryId {
   /** The id of the user who sent the command. A retry gets the command's result only if it comes from the same user. */
   readonly principal: number;
   readonly session: SessionStamp | undefined;
-  /** A client may resend a command, so several requests can wait for one log entry. This field links them in a list. */
+  /** The next request that waits for the same log entry. There can be several, because a client may resend a command. */
   next: Waiter<Reply> | undefined;
 }
 

@@ -30,10 +30,10 @@ export class BootList {
   readonly #file: DiskFile;
 
   /**
-   * The file `boots` lists the starts of this server. If the file is missing, this method durably creates an empty one.
+   * Durably creates the file `boots` with no records, unless the file exists.
    *
-   * Never call this for a node that is already in a cluster. There, a missing file means lost data, and a new file would
-   * hide the loss.
+   * Never call this for a node that is already in a cluster. For such a node, a missing file means lost data, and a new file
+   * would hide the loss.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;

@@ -27,7 +27,8 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * This node remembers how far each peer has come. If a peer falls below this, its data folder was copied or rolled back.
+ * What this node remembers about one peer. If the peer restarts with an older state than this, its data folder is a copy or
+ * was rolled back.
  *
  * - `boot`: the latest process start of the peer from which this node has accepted Raft messages
  * - `term`: the highest term in which the peer has voted, campaigned, led or accepted entries
@@ -131,16 +132,16 @@ export class BootMemory {
   }
 
   /**
-   * The writes to the Raft log are numbered. This is the number of a write that was certainly synced, or 0 if none is known.
-   * If the log ends before this write, it was rolled back or has lost files.
+   * The serial number of a write to the Raft log that was certainly synced, or 0 if none is known. If the log ends before
+   * this write, the log was rolled back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
   }
 
   /**
-   * Each write to the Raft log has a serial number. `lastBatch` must return the number of the last synced write.
-   * From now on, this class saves that number too. If the log ends before it after a restart, the log has lost data.
+   * Makes this class also save where the Raft log ends, so that the next start can detect a log that has lost data.
+   * `lastBatch` must return the serial number of the last synced write to the log.
    */
   followLog(lastBatch: () => number): void {
     this.#lastBatch = lastBatch;
@@ -277,8 +278,8 @@ function encodeSlot({ write, logBatch, nodes }: Slot): Bytes {
 }
 
 /**
- * The file `admitted` has two slots, each with a version of its data. Decodes one slot. Returns undefined if the slot was
- * never written, or if its checksum is wrong, for example after a crash during the write.
+ * Decodes one of the two slots of the file `admitted`. Returns undefined if the slot was never written, or if its checksum
+ * is wrong, for example after a crash during the write.
  */
 function decodeSlot(path: string, bytes: Bytes): Slot | undefined {
   if (bytes.length < slotBytes || readU32(bytes, 0) !== magic) return undefined;

@@ -40,10 +40,10 @@ export type BootMessage =
 
 export interface ReleaseAnswer {
   readonly kind: "release-answer";
-  /** The node and the boot from the question. */
+  /** `nodeId` and `bootId` are copied from the `ask-release` message that this message answers. */
   readonly nodeId: NodeId;
   readonly bootId: string;
-  /** Whether the member counts no other process of the node any more. */
+  /** True if the answering member now ignores the Raft messages of all other processes of the node `nodeId`. */
   readonly isReleased: boolean;
   readonly remembered: Remembered;
 }

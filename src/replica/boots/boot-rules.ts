@@ -43,8 +43,8 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
 }
 
 /**
- * A data folder records each boot (process start) of its server. Returns the earlier boots of a peer that a member
- * remembers. If the peer's folder lacks one of them, the folder is a copy or was rolled back.
+ * Returns the earlier boots (process starts) of a peer that a member remembers. The peer must prove that its data folder
+ * lists them. If one is missing, the folder is a copy or was rolled back.
  */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
@@ -54,7 +54,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** A data folder lists all starts (boots) of its server. Returns whether a list that ends with `own` can contain `other`. */
+/** Whether a data folder's list of boots (process starts) can contain `other`, if that list ends with `own`. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

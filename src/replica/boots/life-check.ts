@@ -11,7 +11,7 @@ export interface LifeCheckOptions {
   readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
 }
 
-/** While a new process of a peer waits, this node asks at this interval whether the old one still runs, in ms. */
+/** The interval, in ms, at which this node asks whether a peer's old process still runs, while a new one waits. */
 export const askEveryMs = 250;
 
 /** Finds out whether one process of a peer still runs, by pinging it. */
@@ -46,7 +46,8 @@ export class LifeCheck {
   }
 
   /**
-   * Called when the process has a new connection. A ping may have been lost with the old one, so the next is due at once.
+   * Called when the process has a new connection. The last ping may have been lost with the old connection, so the next ping
+   * is due at once.
    */
   reconnected(): void {
     this.#isAnswered = true;

@@ -38,26 +38,26 @@ export interface MemberBootsOptions {
 }
 
 /**
- * Some warnings are logged or sent only once per peer, so this node keeps sets of the peers that it has handled. This is the
- * maximum size of each set. Without a limit, processes with invented node ids could fill the memory or flood the log.
+ * The maximum size of each set that records which peers have already caused a warning or received a refusal. Without a
+ * limit, processes with invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
-/**
- * When this node refuses a peer's process, it sends the reason. It waits this many ms before it disconnects that process.
- */
+/** The delay in ms before this node disconnects a refused process, so that the process can read the reason. */
 const hangUpAfterMs = 100;
 /**
- * This node records the log index that each peer has acknowledged, so it can notice if the peer later loses entries. This is
- * the number of ticks between two saves of these records. More frequent saves would slow down the syncs of the Raft log.
+ * The number of ticks between two saves of the log indexes that the peers have acknowledged. With these indexes, this node
+ * notices if a peer later loses entries. More frequent saves would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 /** From this feature level on, members understand the message `ask-release`. */
 const releaseLevel = 4;
 
 /**
- * A member that runs on a copy or an older version of its data folder may have forgotten votes or entries. That makes Raft
- * unsafe. So this class checks each incoming (`mayStep`) and outgoing (`maySend`) Raft message, and may drop or delay it. If
- * the other members find that this node's own folder is outdated, this class stops the node.
+ * Protects Raft from members that run on a copy or an older version of their data folder. Such a member may have forgotten
+ * votes or entries.
+ *
+ * This class checks each incoming (`mayStep`) and outgoing (`maySend`) Raft message, and may drop or delay it. If the other
+ * members find that this node's own folder is outdated, this class stops the node.
  */
 export class MemberBoots {
   /**
@@ -70,7 +70,7 @@ export class MemberBoots {
   /** The peers that refuse this node because its data folder seems to be copied or rolled back, with their error texts. */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
-  /** When this node refuses a peer's process, it sends the reason. This set holds the boot ids to which it has sent one. */
+  /** The boot ids of the refused processes to which this node has already sent the reason for the refusal. */
   readonly #toldProcesses = new Set<string>();
   /** The peers that have said that they refuse this process. Used to log only one warning for each of them. */
   readonly #refusalNotices = new Set<NodeId>();
@@ -79,10 +79,7 @@ export class MemberBoots {
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /**
-   * In each term, the leader must record the latest process start of each member in the log. This field holds the last term
-   * in which this node did that.
-   */
+  /** The last term in which this node, as the leader, made sure that the log has each member's latest process start. */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -327,7 +324,7 @@ export class MemberBoots {
   }
 
   /**
-   * This node has refused a peer's process. Sends it the reason, and then disconnects it. The peer would also learn the
+   * Tells a peer's process why this node has refused it, and then disconnects that process. The peer would also learn the
    * reason by dialling this node, but it may not know this node's current address.
    */
   #tellRefusal(nodeId: NodeId, bootId: string, text: string): void {
@@ -340,7 +337,7 @@ export class MemberBoots {
     );
   }
 
-  /** The peer `by` says that it refuses this node's data folder. The message could be forged, so this node only logs it. */
+  /** Logs that the peer `by` refuses this node's data folder. Does nothing more, because the message could be forged. */
   #noteRefusalNotice(by: NodeId, text: string): void {
     const { log, nameOf } = this.#options;
     if (

@@ -3,13 +3,13 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import type { LifeCheck } from "./life-check.ts";
 
 /**
- * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases,
- * in this order:
+ * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases, in
+ * this order:
  *
- * - `earlier`: this node waits until the peer's previous process has ended, here and at the member in `heldBy`.
+ * - `earlier`: this node waits until the peer's previous process no longer answers this node or the member in `heldBy`.
  * - `folder`: the peer proves that its data folder lists each of its boots (starts) that this node remembers.
  * - `sync`: this node saves the peer's new boot to disk.
- * - `members`: the other members give up the previous process, and say what they remember of the peer.
+ * - `members`: the other members stop accepting the previous process, and say what they remember of the peer.
  */
 export interface Applicant {
   readonly start: ProcessStart;
@@ -22,8 +22,8 @@ export interface Applicant {
   /** When this node last asked the peer, or the member in `heldBy` (monotonic clock, in ms). Used for retries. */
   askedAtMs: number;
   /**
-   * A data folder records each boot (process start) of its server. This map holds, by id, the boots that members remember
-   * and the peer has yet to find in its folder. If the peer cannot find one, its folder is a copy or was rolled back.
+   * The boots (process starts) that the peer must still find in its data folder, by boot id. Members remember these boots.
+   * If the peer cannot find one, its folder is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
   /** The check waits for the answers of these members, each until its own deadline (monotonic clock, in ms). */
@@ -34,26 +34,32 @@ export interface Applicant {
   readonly savedBefore: Boot | undefined;
   /** The members that were asked with `ask-release`, and not with the older `ask-member`. */
   readonly askedToRelease: Set<NodeId>;
-  /** A member that still counts another process of the peer, and when it said so first and last (monotonic clock, in ms). */
+  /**
+   * A member that still accepts Raft messages from another process of the peer. `sinceMs` and `heardAtMs` are when the
+   * member first and last reported this (monotonic clock, in ms).
+   */
   heldBy: { readonly member: NodeId; readonly sinceMs: number; heardAtMs: number } | undefined;
   isToldToWait: boolean;
 }
 
 /** What this node knows about the processes that claim one node id. */
 export interface NodeProcesses {
-  /** Several processes may claim the peer's node id. This node accepts Raft messages only from this one. */
+  /** The only process with this node id from which this node accepts Raft messages. */
   admitted: ProcessStart | undefined;
   /** Pings the process that this node has admitted last. */
   life: LifeCheck | undefined;
-  /** The boot that was saved before that of `admitted`. Kept only until the first Raft message of `admitted` has counted. */
+  /**
+   * The peer's boot that was on disk before this node accepted the process `admitted`. If this node later refuses that
+   * process, it saves the old boot again. Cleared when this node accepts the first Raft message from `admitted`.
+   */
   undo: { readonly savedBefore: Boot | undefined } | undefined;
   applicant: Applicant | undefined;
   /** The peer's newest process that still waits for its check. This node checks only one process per peer at a time. */
   next: ProcessStart | undefined;
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * A data folder lists all boots (process starts) of its node. If a boot is missing, the folder was rolled back.
-   * This node keeps checking that after it has accepted the peer. The peer must still confirm the boots in this map.
+   * The boots (process starts) that the peer must still find in its data folder, although this node has already accepted the
+   * peer. If one is missing, the folder was rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
   /** When this node asks the peer about `lateProofs` again, because a request may be lost (monotonic clock, in ms). */

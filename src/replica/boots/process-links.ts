@@ -25,8 +25,8 @@ export interface AcceptedPeers {
 }
 
 /**
- * Two processes may claim the same node id. This class sends a message to exactly one of them, chosen by its boot id.
- * It uses an incoming or outgoing connection. The process need not have passed the checks in admission.ts.
+ * Sends messages to one process of a peer, chosen by its boot id, because two processes may claim the same node id. Uses an
+ * incoming or outgoing connection. The process need not have passed the checks in admission.ts.
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;

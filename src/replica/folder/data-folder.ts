@@ -233,8 +233,8 @@ export function openDataFolder(
 }
 
 /**
- * Installing a snapshot has two steps: replace the store's content, then reset the log to begin after the snapshot. If a
- * crash came between the two steps, this function does the second one.
+ * Completes the installation of a snapshot if a crash has interrupted it. An installation first replaces the store's
+ * content, and then resets the log to begin after the snapshot. This function does the second step if it is missing.
  */
 export function followStore(log: Persister, { logStart, applied }: LevelDB): void {
   const isLatest = logStart.index === applied.index && logStart.index >= log.firstIndex - 1;
@@ -304,8 +304,8 @@ function removeLeftovers(
 }
 
 /**
- * A folder that was restored from a backup has no node id yet. This function creates and saves one at the first start.
- * So if an operator copies the folder before that start, each copy becomes a different node.
+ * Creates and saves the node id of a folder that was restored from a backup. This happens only at the first start. So if an
+ * operator copies the folder before that start, each copy becomes a different node.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
   const identity = aloneIdentity(place, newId(env) as NodeId, origin);

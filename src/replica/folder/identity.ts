@@ -80,7 +80,7 @@ const states: readonly (FolderState | undefined)[] = [
   "restoring",
   "prepared",
 ];
-/** A folder restored from a backup stores a list of servers of at most this many bytes. A hundred long names fit. */
+/** The maximum size of the list of servers in `Origin.servers`, in bytes. A hundred long names fit. */
 const textBytesMax = 32_768;
 
 export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): Identity {

@@ -30,18 +30,15 @@ export interface HistoryCompactionOptions {
 /** The leader looks for old revisions to discard every 5 s: `History.leastMs` (one minute) divided by this number. */
 const looksPerLeast = 12;
 /**
- * If clients still read an old revision, the leader delays discarding it. This is the longest delay, in units of
- * `History.leastMs` (one minute).
+ * The longest time for which the leader delays discarding a revision that clients still read, in units of `History.leastMs`
+ * (one minute).
  */
 const heldLeasts = 10;
-/**
- * While clients read old revisions, the leader delays the compaction of those revisions. The history may then exceed its
- * size limit, but only by this factor.
- */
+/** The history may grow to this multiple of its size limit while the leader keeps old revisions that clients still read. */
 const heldBytesFactor = 2;
 /**
- * A new leader does not know which revisions the clients are reading until they reconnect. So for its first 30 s, it treats
- * all revisions as in use. The constant gives this time as a fraction of `History.leastMs` (one minute).
+ * For how long a new leader treats all revisions as in use: 30 s, as a fraction of `History.leastMs` (one minute). A new
+ * leader does not know which revisions the clients are reading until they reconnect.
  */
 const newLeaderLeasts = 0.5;
 
@@ -74,8 +71,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Clients of a follower may still read old revisions. Adds the oldest such revision to the follower's heartbeat reply.
-   * This asks the leader to keep that revision. Does nothing at feature level 1, where the reply has no such field.
+   * Adds to a follower's heartbeat reply the oldest revision that the follower's clients still read. This asks the leader to
+   * keep that revision. Does nothing at feature level 1, where the reply has no such field.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;
@@ -118,8 +115,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * If the store cannot be read, the node logs the error and keeps running. It does not log the same error twice in a row.
-   * Any other kind of error is thrown again.
+   * Logs an error from reading the store, unless it is the same as the last one. The node keeps running. Rethrows any other
+   * kind of error.
    */
   #cannotRead(error: unknown): void {
     if (!(error instanceof KvraftError || error instanceof DecodeError)) throw error;
@@ -162,8 +159,8 @@ export class HistoryCompaction {
   }
 
   /**
-   * Each follower reports the oldest revision that its clients still read. Returns these revisions.
-   * Ignores a report older than `history.leastMs` (one minute), because its sender may have stopped or left the cluster.
+   * Returns, for each follower, the oldest revision that its clients still read. Ignores a report older than
+   * `history.leastMs` (one minute), because its sender may have stopped or left the cluster.
    */
   #followersInUse(): number[] {
     const { raft, clock, history } = this.#options;

@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 
 /**
- * A revision counts as in use for some time after a read. That time is split into this many periods. `RevisionsInUse`
- * remembers only the lowest revision of each period.
+ * The number of periods into which `RevisionsInUse` splits `useMs`, the time for which a revision counts as in use after a
+ * read. The class remembers only the lowest revision of each period.
  */
 const parts = 8;
 
@@ -14,8 +14,8 @@ export class RevisionsInUse {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #partMs: number;
   /**
-   * Time is divided into periods of `#partMs` ms. This ring buffer has one slot for each recent period. The slot holds the
-   * lowest revision that clients read in that period, or Infinity if they read nothing.
+   * A ring buffer with one slot for each recent period of `#partMs` ms. The slot holds the lowest revision that clients read
+   * in that period, or Infinity if they read nothing.
    */
   readonly #lowest = new Float64Array(parts).fill(Number.POSITIVE_INFINITY);
   #part = 0;

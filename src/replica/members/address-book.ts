@@ -16,8 +16,8 @@ interface Note {
 }
 
 /**
- * If a dial to a member's new address fails, this node goes back to the address in the list of members. It then ignores the
- * new address for this many ms. Otherwise it would keep switching between the two.
+ * For how many ms this node ignores a member's new address after a dial to that address has failed. Meanwhile it uses the
+ * address in the list of members. Without this pause, it would keep switching between the two.
  */
 const retryAfterMs = 5_000;
 

@@ -81,8 +81,8 @@ function problemOf(members: Members, { promote, remove, replace }: ChangeMembers
 }
 
 /**
- * A request may name a member by both node id and address. Returns an error text if the member has a different address now.
- * The operator may then mean another member, which has taken over the given address.
+ * Returns an error text if a request names a member by node id and address, but the member has a different address now. The
+ * operator may then mean another member, which has taken over the given address.
  */
 function problemOfAddress(members: Members, { nodeId, address }: NamedMember): string | undefined {
   const found = members.list.find((member) => member.nodeId === nodeId);

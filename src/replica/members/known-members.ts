@@ -59,7 +59,9 @@ export class KnownMembers {
     return this.inForce.list.some((member) => member.nodeId === nodeId);
   }
 
-  /** Whether this node has applied a configuration that lists it. A new server has not, until it has nearly caught up. */
+  /**
+   * Whether this node is in the last configuration that it has applied. False on a new server until it has nearly caught up.
+   */
   get hasAppliedOwnMembership(): boolean {
     return this.#applied.list.some((member) => member.nodeId === this.#options.nodeId);
   }

@@ -32,7 +32,8 @@ export interface MemberRecord extends Profile {
   readonly nodeId: NodeId;
   readonly role?: MemberRole;
   /**
-   * A newer kvraft version may add fields that this version cannot decode. They are kept here, and written back unchanged.
+   * The encoded fields that a newer kvraft version has added. This version cannot decode them, and writes them back
+   * unchanged.
    */
   readonly laterFields?: Bytes;
 }

@@ -8,13 +8,15 @@ import { type HelloReply, makeHello, noId } from "../../rpc/hello.ts";
 export interface MemberSearchOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
-  /** An unreachable member may have moved. Returns the addresses to try, or none while all members are connected. */
+  /**
+   * Returns the addresses at which to look for members that may have moved. Returns none while all members are connected.
+   */
   readonly places: () => readonly Address[];
   /** Called when a node of this cluster has answered at this address. */
   readonly met: (nodeId: NodeId, address: string) => void;
 }
 
-/** An unreachable member may have a new address. This node tries all candidate addresses at this interval, in ms. */
+/** The interval, in ms, at which this node tries all addresses to which an unreachable member may have moved. */
 const everyMs = 500;
 
 /**

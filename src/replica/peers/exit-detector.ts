@@ -28,8 +28,8 @@ export class ExitDetector {
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
   /**
-   * After a lost connection, this node tries to find out whether the peer has exited. It gives up at this time
-   * (monotonic clock, in ms). Undefined while it is not trying.
+   * When this node stops trying to find out whether the peer has exited (monotonic clock, in ms). Set when a connection is
+   * lost. Undefined while this node is not trying.
    */
   #untilMs: number | undefined = undefined;
 

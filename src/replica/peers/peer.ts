@@ -26,8 +26,8 @@ export interface PeerOptions {
   /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
-   * Identifies this run of the node's process, and has the term and last log index that it found on disk at startup.
-   * The node sends this in each handshake. Peers use it to detect that the data folder was replaced by an older copy.
+   * Identifies this start of the node's process, and has the term and last log index that the process found on disk. The
+   * node sends this in each handshake. Peers use it to detect that the data folder was replaced by an older copy.
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
@@ -149,8 +149,8 @@ export class Peer {
   }
 
   /**
-   * Each start of the peer's process has its own `bootId`. Closes each established connection for which `matches(bootId)` is
-   * true. `text` is the reason for closing.
+   * Closes each established connection for which `matches(bootId)` is true. `bootId` identifies the peer's process on that
+   * connection. `text` is the reason for closing.
    */
   hangUp(matches: (bootId: string) => boolean, text: string): void {
     for (const purpose of ["control", "bulk"] as const) {

@@ -62,7 +62,7 @@ export class Peers {
     return this.#peers.get(message.to)?.send(message) ?? false;
   }
 
-  /** This node opens two connections to each peer. Returns true if the one for this kind of message is ready for use. */
+  /** Whether the outgoing connection for this message (`control` or `bulk`, depending on its kind) is ready for use. */
   isConnected(message: Message): boolean {
     return this.#peers.get(message.to)?.isConnected(message) ?? false;
   }

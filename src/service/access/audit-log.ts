@@ -44,8 +44,8 @@ export class AuditLog {
   }
 
   /**
-   * Anonymous clients could flood the audit log, so their records have a limit per second. Call this once before each such
-   * record. Returns true if the record may be written.
+   * Returns true if one more record of a refused or anonymous request may be written in this second. Call this once before
+   * each such record. The limit keeps clients from flooding the audit log.
    */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;

@@ -24,8 +24,8 @@ export class Gate {
 
   /**
    * Whether this node is a new server that still applies the entries from before it joined. Its users and roles are then
-   * those of some earlier time, when authentication may have been off. So it must show no data until the leader has
-   * confirmed that it is up to date.
+   * outdated, and may show authentication as off although it is on. So this node must not return data until the leader has
+   * confirmed that the node is up to date.
    */
   get isJoining(): boolean {
     return this.#isJoining();

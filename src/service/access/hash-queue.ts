@@ -8,8 +8,9 @@ export interface HashJob {
 }
 
 /**
- * The passwords that wait for argon2id. One runs at a time, and the IP addresses take turns. When the queue is full, the
- * address with the most jobs loses one. So a flood from some addresses does not keep the others from logging in.
+ * The queue of passwords that wait to be hashed with argon2id. One job runs at a time, and the clients' IP addresses take
+ * turns. When the queue is full, it drops a job of the address with the most jobs. So many requests from a few addresses
+ * cannot block the logins from other addresses.
  */
 export class HashQueue {
   /** The waiting jobs of each address. The address whose turn is next comes first. */
@@ -45,7 +46,9 @@ export class HashQueue {
     this.#count = 0;
   }
 
-  /** Drops the newest job of the address with the most jobs. Of several such addresses, it takes the last in turn. */
+  /**
+   * Drops the newest job of the address with the most jobs. If several addresses tie, picks the one whose turn comes last.
+   */
   #dropFromLongest(): void {
     const [host, jobs] = [...this.#waiting].reduce((most, each) =>
       each[1].length >= most[1].length ? each : most,

@@ -38,8 +38,8 @@ export class PasswordChecks {
   readonly #passwords: Passwords;
   readonly #queue = new HashQueue();
   /**
-   * For each IP address and user name, only one password is checked at a time. Further login attempts wait here. Otherwise
-   * an attacker could send many guesses before the first failure slows the logins down.
+   * The login attempts that wait while another password for the same IP address and user name is checked. If they ran in
+   * parallel, an attacker could send many guesses before the first failure slows the logins down.
    */
   readonly #following = new Map<string, PasswordAttempt[]>();
   /**
@@ -48,8 +48,8 @@ export class PasswordChecks {
    */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
-   * Checking a password with argon2id is slow. So after a successful check, this cache keeps a fast, salted hash of it.
-   * A password change replaces the `User` object, which is the cache key. So the cache never accepts an old password.
+   * Caches a fast, salted hash of each user's password after a successful check, because argon2id is slow. A password change
+   * replaces the `User` object, which is the cache key. So the cache never accepts an old password.
    */
   readonly #digests = new WeakMap<User, Bytes>();
 

@@ -8,8 +8,8 @@ import { type IndexRead, ownSource } from "../caller.ts";
 export type AfterBarrier = (isCurrent: boolean) => void;
 
 /**
- * Before this node checks a login or a new watch, it must have applied the newest permissions. To ensure that, it runs this
- * linearizable read, which returns no data. Requests from the same turn of the event loop share one such read.
+ * A linearizable read that returns no data. This node runs it before it checks a login or a new watch, to be sure that it
+ * has applied the newest permissions. Requests from the same turn of the event loop share one such read.
  *
  * The read fails if no leader answers, or if this node is far behind.
  */

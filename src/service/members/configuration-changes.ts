@@ -22,8 +22,7 @@ export interface ConfigurationChangesOptions {
 export class ConfigurationChanges {
   readonly #options: ConfigurationChangesOptions;
   /**
-   * A leader checks that the member list has its current addresses, name and level (`updateOwnProfile`). This is the last
-   * list that passed, so the leader need not check it again.
+   * The last member list in which `updateOwnProfile` found nothing to correct. The leader need not check this list again.
    */
   #checked: Members | undefined;
 

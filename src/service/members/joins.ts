@@ -107,12 +107,13 @@ export class Joins {
   }
 
   /**
-   * A server asks to change the address of `member`. Returns a refusal if the member is connected and has announced a
-   * different address, otherwise undefined. The asking server may run on a copy of the member's data folder, and must not
-   * take the place of the real member.
+   * Checks a server's request to change the address of `member`. Returns a refusal if the member is connected and has
+   * announced a different address, otherwise undefined. The asking server may run on a copy of the member's data folder, and
+   * must not take the place of the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
-    // The leader has no connection from itself, and a member may be dialling again. Both are then at their listed address.
+    // An active member may have no announced address: it is the leader itself, or it is reconnecting. Then use its address
+    // from the list of members.
     const announced =
       this.#options.announcedAddress(member.nodeId) ?? (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);

@@ -19,7 +19,7 @@ export interface ChangeRequest {
   readonly replyTo: ReplyTo;
   readonly change: ChangeMembers;
   readonly isHeard: IsHeard;
-  /** Returns whether the user may still make the change. If not, it has refused the request. */
+  /** Returns whether the user may still make the change. If not, this function also sends the refusal to the client. */
   readonly permit: () => boolean;
   readonly deadlineMs: number;
 }

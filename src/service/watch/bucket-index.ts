@@ -30,7 +30,7 @@ interface Table {
 export class BucketIndex {
   /** Each table holds the watched key prefixes of one length. Tables with shorter prefixes come first. */
   readonly #tables: Table[] = [];
-  /** Buckets get the serial numbers 1, 2, 3 and so on. This is the serial number of the newest bucket. */
+  /** The serial number of the newest bucket. Buckets are numbered 1, 2, 3 and so on. */
   lastNumber = 0;
 
   /**

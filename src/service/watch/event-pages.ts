@@ -12,8 +12,8 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * Watchers at the same revision can share one page (batch) of events. To bring watchers to the same revision, pages end at
- * common boundaries: just before a multiple of this number. A page ends there only if it is at least a quarter full.
+ * A page (batch) of events ends just before a revision that is a multiple of this number, if the page is at least a quarter
+ * full. This brings watchers to the same revision, where they can share pages.
  * Example: two watchers start at the revisions 5 and 20. If both first pages end at 127, they can share the next page.
  */
 const alignedRevisions = 128;
@@ -118,8 +118,9 @@ export class EventPages {
   }
 
   /**
-   * A stored event has no values. Returns `event` with the key's new value, and with its old value if `withPrevious` is
-   * true. Returns undefined if compaction has removed one of them. If `isRecent` is true, caches them for other watchers.
+   * Returns `event` with the key's new value, and with its old value if `withPrevious` is true. Reads the values from the
+   * store if necessary. Returns undefined if compaction has removed one of them. If `isRecent` is true, caches the values
+   * for other watchers.
    */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);

@@ -29,7 +29,7 @@ export function placeOf(events: readonly KeptEvent[], revision: number): number 
 export class RecentEvents {
   /** The cached events, sorted by revision. */
   readonly events: KeptEvent[] = [];
-  /** Each group of watchers (`Bucket`) has a list of cached events. This set holds the groups with a non-empty list. */
+  /** The groups of watchers (`Bucket`) that have at least one cached event. */
   readonly #buckets = new Set<Bucket>();
   #bytes = 0;
 

@@ -23,16 +23,15 @@ export const objectBytes = 128;
  */
 export const stretchBytes = 256 * 1024;
 /**
- * A slow watcher may still need old values that a compaction is about to discard. So the server first copies them to memory.
- * It spends at most about this many ms on that.
+ * The time limit, in ms, for copying old values to memory just before a compaction of the history discards them. Slow
+ * watchers may still need these values. The limit is approximate.
  */
 export const preserveMs = 10;
 /** The interval between cleanups (`Watches.sweep`), in ms. They drop a cached event when it is one to two intervals old. */
 export const sweepEveryMs = 1_000;
 /**
- * After a reconnect, a watch resumes from the last revision that its client knows. If the watch had no events for long, that
- * revision may be compacted. So the server sends idle watches the current revision, once per this many `Watches.sweep`
- * calls.
+ * The server sends idle watches the current revision once in this many `Watches.sweep` intervals. After a reconnect, a watch
+ * resumes from the last revision that its client knows. Without these updates, that revision might be compacted.
  */
 export const sweepsPerProgress = 5;
 /**
@@ -47,7 +46,7 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * Watchers share cached pages of events. A page with the newest events is usually small, and would slow down a watcher that
- * lags behind. So such a page is shared only for this many ms, which is about enough to send it to many watchers.
+ * For how many ms a cached page with the newest events is shared. That is about enough to send it to many watchers. Such a
+ * page is usually small, so sharing it for longer would slow down a watcher that lags behind.
  */
 export const sharedMs = 5;

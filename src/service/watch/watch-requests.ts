@@ -31,8 +31,9 @@ export interface WatchRequestsOptions {
 }
 
 /**
- * Many connections may get the same page (batch) of events. They share the cache `encoded`, so the page is encoded once.
- * `unwritten` lists the connections whose last page must be written at the end of this turn of the event loop.
+ * The state that all connections share:
+ * - `encoded` caches each encoded page (batch) of events, so that a page for many connections is encoded only once.
+ * - `unwritten` lists the connections whose last page must be written at the end of this turn of the event loop.
  */
 interface Shared {
   readonly encoded: WeakMap<EventPage, Bytes>;

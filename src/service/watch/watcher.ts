@@ -58,8 +58,8 @@ export interface Position {
   /** The search for the watcher's next events starts at this revision. All earlier revisions are done. */
   readonly revision: number;
   /**
-   * A revision with many events may need several pages (batches). This is how many of its events the earlier pages have
-   * covered, or 0. It counts all events of the watcher's group (`Bucket`), even those that this watcher filters out.
+   * How many events of `revision` the earlier pages (batches) have covered. It is 0 unless the revision spans several pages.
+   * It counts all events of the watcher's group (`Bucket`), even those that this watcher filters out.
    */
   readonly passed: number;
 }
@@ -73,7 +73,7 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly bucket: Bucket;
   revision: number;
   passed = 0;
-  /** The server has told the client: "You have all your events up to this revision." */
+  /** The revision up to which the server has told the client that it has all its events. */
   toldUpTo = 0;
   /** Forces the next page to be sent even if it has no events, to report progress to the client. */
   isPageDue = false;
@@ -82,7 +82,7 @@ export class Watcher implements Linked<Watcher>, Position {
   isPaused = false;
   /** True once the server has sent the first, empty page, which tells the client that the watch is open. */
   hasBegun = false;
-  /** The server sends events in batches. True if this watcher's last batch reached the newest event at that time. */
+  /** True if this watcher's last page (batch) of events reached the newest event at that time. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

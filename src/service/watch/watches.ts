@@ -75,7 +75,7 @@ export class Watches implements HistoryListener {
   #rest: Timer | undefined;
   #stretch: Stretch | undefined;
   #count = 0;
-  /** Describes the last periodic cleanup (`sweep`): the count of runs so far, the monotonic time, and the revision then. */
+  /** The last periodic cleanup (`sweep`): its serial number, its monotonic time in ms, and the revision at that time. */
   #sweep = { number: 0, atMs: 0, revision: 0 };
   /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
   #wasCompacted = false;
@@ -92,7 +92,9 @@ export class Watches implements HistoryListener {
     return this.#count;
   }
 
-  /** The number of lagging watches that wait for their events to be loaded from the store. */
+  /**
+   * The number of lagging watches: those whose next events must come from the store, not from the cache of recent events.
+   */
   get behindCount(): number {
     return this.#behind.size + this.#catchingUp.size;
   }
@@ -174,7 +176,7 @@ export class Watches implements HistoryListener {
     this.#enqueue(watcher);
   }
 
-  /** After the server sends events to a watcher, it pauses that watcher. Call this when the client asks for more events. */
+  /** Resumes a watcher that was paused after a page with events. Call this when the client asks for more events. */
   resume(watcher: Watcher): void {
     if (!watcher.isPaused) return;
     watcher.isPaused = false;
@@ -184,8 +186,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * The client wants to know which revision its watch has reached. A page of events contains that revision. So the watcher
-   * sends its next page even if it is empty, and then calls `sink.progress()`.
+   * Called when the client asks which revision its watch has reached. Each page of events contains that revision. So the
+   * watcher sends its next page even if it is empty, and then calls `sink.progress()`.
    */
   askProgress(watcher: Watcher): void {
     watcher.isProgressAsked = true;
@@ -318,8 +320,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * When many watchers watch the same keys, they pause for up to `restMs` to collect more events. This ends the pause for
-   * all of them at once, so that they can share the same page of events.
+   * Ends the pause of all watchers in `#resting` at once, so that they can share the same page of events. Watchers pause
+   * there for up to `restMs` to collect more events, if many of them watch the same keys.
    */
   readonly #endRest = (): void => {
     this.#rest = undefined;
@@ -379,8 +381,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * The watcher `first` needs events that are no longer in memory. This method loads a batch of them from the store. Each
-   * waiting watcher that needs this batch moves to the queue `#catchingUp`.
+   * Loads from the store the next events of the watcher `first`, which are no longer in memory. Then moves each waiting
+   * watcher that needs the loaded events to the queue `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
