@@ -15,7 +15,10 @@ export function parseAuthorization(header: string): Credential {
   return passwordOf(pair.slice(0, colon), pair.slice(colon + 1));
 }
 
-/** Builds a password credential. Throws an HttpError if the name or password exceeds the native protocol's limits. */
+/**
+ * Builds a password credential. Throws an HttpError if the password is empty, or if the name or the password is too long for
+ * the native protocol.
+ */
 export function passwordOf(user: string, password: string): Credential {
   if (password === "" || toUtf8(user).length > nameBytesMax || toUtf8(password).length > passwordBytesMax)
     throw unauthenticated("The name or the password is wrong");

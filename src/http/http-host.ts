@@ -41,7 +41,10 @@ interface ServerGateway {
     origin: { readonly remote: string; readonly certificateName?: string | undefined },
     done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
   ): void;
-  /** `number` is the RPC method of the same kind of request. `arrivedMs` is a time of the monotonic clock. */
+  /**
+   * Counts a finished HTTP request in the metrics. `number` is the matching method of the native protocol (rpc/method.ts).
+   * `arrivedMs` is a time of the monotonic clock.
+   */
   requestEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void;
   auditRefusal(from: string, reason: string): void;
   askPeersForStatus(): Promise<readonly PeerAnswer[]>;

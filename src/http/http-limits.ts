@@ -24,7 +24,9 @@ export const receiveMsMax = 10_000;
 export const progressBytesMin = 16 * 1024;
 /** How long a client may take to read `progressBytesMin` bytes of a response, in ms, once the TCP buffers are full. */
 export const sendMsMax = 60_000;
-/** An idle connection is closed after this many ms. This outlasts Prometheus's default scrape interval of one minute. */
+/**
+ * An idle connection is closed after this many ms. This is longer than Prometheus's default scrape interval of one minute.
+ */
 export const idleMsMax = 75_000;
 /**
  * How long a connection keeps discarding input after its last response, in ms. Closing with unread input causes a TCP
@@ -41,12 +43,15 @@ export const sweepEveryMs = 1_000;
  * tasks and long tasks each have their own budget (see `TurnBudget`).
  */
 export const turnMsMax = 2;
-/** HTTP input of up to this many bytes, such as typical headers, does not wait behind larger input to be parsed. */
+/**
+ * The largest HTTP input, in bytes, whose parsing counts as a short task in `TurnBudget`. Typical headers fit. Short tasks
+ * do not wait behind long ones.
+ */
 export const shortStepBytesMax = 2048;
 /** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
 export const jsonPieceLength = 128 * 1024;
 
-/** The time limit of a call to the cluster, in ms. It outlasts several elections. */
+/** The time limit of a call to the cluster, in ms. It is long enough for several elections. */
 export const callMsMax = 5_000;
 /**
  * The fraction of the HTTP connection limit that each kind of work may use. The rest stays free for health checks. 0 means

@@ -46,7 +46,7 @@ export interface LinkOwner {
    * must be empty unless `ByteLink.mayReadOn` has returned false.
    */
   read(bytes: Bytes): Bytes;
-  /** A message may arrive in several parts. This is the memory, in bytes, that holds the incomplete message. */
+  /** The bytes of memory that the owner uses for a message that has only partly arrived. */
   readonly heldBytes: number;
   /**
    * Called when the output backlog has drained, so that the owner may produce replies again. See `ByteLink.isBacklogged`.
@@ -115,8 +115,8 @@ export class ByteLink implements SocketHandler {
   /** New messages are appended here. */
   #output = new ByteWriter(initialBytes);
   /**
-   * There are two output buffers. This one goes to the socket, while `#output` collects new messages.
-   * When this one is fully sent, the two swap roles. This avoids copying.
+   * The output buffer that is being written to the socket, while `#output` collects new messages. When it is fully sent, the
+   * two buffers swap roles. This avoids copying.
    */
   #sending = new ByteWriter(initialBytes);
   /** How many bytes of `#sending` have been written to the socket. */
@@ -137,7 +137,7 @@ export class ByteLink implements SocketHandler {
 
   /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
-  /** If the owner stops in the middle of a received chunk, the rest waits here. `#turns` has already counted these bytes. */
+  /** The rest of a received chunk that the owner has only partly processed. `#turns` has already counted these bytes. */
   #rest: Bytes = emptyBytes;
   /** Received chunks that wait to be processed. A partly processed chunk (`#rest`) is finished before these. */
   #unread: Bytes[] = [];
@@ -223,7 +223,7 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // `flush` normally updates the total memory use of all connections. It skips a full socket, so update the total here.
+    // Report this connection's memory use to the shared limit. `flush` normally does that, but not while the socket is full.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -370,7 +370,7 @@ export class ByteLink implements SocketHandler {
     this.#wait();
   }
 
-  /** Input is buffered while the event loop or this connection is too busy. `ReadTurns` calls this later to process it. */
+  /** Processes the input that was buffered while the event loop or this connection was too busy. `ReadTurns` calls this. */
   readMore(): void {
     this.#isQueued = false;
     if (this.#rest.length > 0 && this.isOpen) this.#read(this.#rest);

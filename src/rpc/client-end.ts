@@ -140,7 +140,7 @@ export class ClientEnd {
     return this.#hello.clusterId;
   }
 
-  /** Whether this `ClientEnd` is closed or already belongs to a client. A new client accepts only unused ones. */
+  /** Whether this `ClientEnd` is closed or already belongs to a `KVClient`. A new `KVClient` accepts only unused ones. */
   get isUsed(): boolean {
     return this.#cluster !== undefined || this.#closed !== undefined;
   }
@@ -499,7 +499,10 @@ export class ClientEnd {
     else this.#dialAtOnce(now);
   }
 
-  /** Dials again at once after a lost connection. If the peer's port is now closed, its process has probably exited. */
+  /**
+   * Dials again at once after a lost connection. If this dial finds the port closed, the server's process has probably
+   * exited.
+   */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;
     this.#redialledAtOnceAt = now;

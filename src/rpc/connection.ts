@@ -69,8 +69,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** How many frames have arrived. */
   #frameCount = 0;
   /**
-   * `checkProgress` compares these counts from its last call with the current ones, to detect a peer that sends too slowly.
-   * `frames` counts the complete frames. `bytes` counts the received bytes of the incomplete frame.
+   * The counts at the last call of `checkProgress`, which uses them to detect a peer that sends too slowly. `frames` counts
+   * the complete frames. `bytes` counts the received bytes of the incomplete frame.
    */
   #checked = { bytes: 0, frames: 0 };
 
@@ -365,5 +365,5 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** Each event loop turn has a time limit for reading input. A connection checks it once per this many frames. */
+/** A connection checks once per this many frames whether it may go on reading in this turn of the event loop. */
 const framesPerCheck = 16;

@@ -77,8 +77,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   #isDone = false;
   #helloBytes = emptyBytes;
   /**
-   * In the handshake, both sides prove that they know the cluster key (key-proof.ts). This field holds the messages that
-   * they sign. It is undefined until the server's challenge arrives. The server's signature (`proof`) is added later.
+   * The handshake messages that both sides sign to prove that they know the cluster key (key-proof.ts). Undefined until the
+   * server's challenge arrives. The server's signature (`proof`) is added later.
    */
   #exchange: (Exchange & { readonly key: ClusterKey; proof?: Bytes }) | undefined = undefined;
 

@@ -77,7 +77,6 @@ export class HeldBytes {
 }
 
 /**
- * A garbage collection is scheduled when connections have freed enough memory. Only amounts of at least this many bytes
- * count towards that total.
+ * Only a release of at least this many bytes at once counts towards `freedBytesMax`, which triggers a garbage collection.
  */
 const countedBytesMin = 4096;

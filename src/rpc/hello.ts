@@ -171,8 +171,8 @@ export interface HelloReply {
    */
   readonly servers: string;
   /**
-   * Identifies this run of the server's process, and has the term and last log index that it found on disk at startup.
-   * Undefined before the cluster is formed.
+   * Says which start of the server's process this is, and which term and last log index the process found on disk. Undefined
+   * before the cluster is formed.
    */
   readonly start?: ProcessStart;
 }

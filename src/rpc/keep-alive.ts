@@ -4,8 +4,8 @@ import { Silence } from "./silence.ts";
 import { keepAliveEveryMs, keepAliveMissesMax } from "./wire-limits.ts";
 
 /**
- * Pings idle incoming connections, and closes those that do not answer for a minute. Without this, a connection from a
- * machine that lost power or network would stay open for ever. A peer that answers the pings may stay idle without limit.
+ * Pings idle incoming connections, and closes those that do not answer for a minute. Otherwise a connection from a machine
+ * that lost power or network would stay open for ever. A connection that answers the pings may stay idle without limit.
  */
 export class KeepAlive<Context> {
   readonly #clock: Clock;

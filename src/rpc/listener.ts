@@ -34,8 +34,8 @@ import {
 } from "./wire-limits.ts";
 
 /**
- * `ListenerOwner.greet` returns this reply to a handshake. The listener adds the protocol version. Omitted fields
- * are sent empty, or as 0.
+ * The reply to a handshake, as `ListenerOwner.greet` returns it. The listener adds the protocol version. Omitted fields are
+ * sent empty, or as 0.
  */
 export type Greeting = {
   readonly refusal?: { readonly code: RefusalCode; readonly text: string };
@@ -128,14 +128,12 @@ export class Listener<Context = unknown> {
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
   #sweep: Timer | undefined;
-  /**
-   * After connections have freed much memory, the listener runs the garbage collector a few times. This many runs are left.
-   */
+  /** How many garbage collections are still to run. The listener runs a few after connections have freed much memory. */
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
-   * When a connection limit is reached, the listener logs this once and adds the limit to this set. When the number of
-   * connections falls below half the limit, the listener removes the limit from the set.
+   * The connection limits that were reached and already logged, so that they are not logged again. A limit leaves this set
+   * when the number of connections falls below half of that limit.
    */
   readonly #loggedLimits = new Set<"all" | "clients">();
   readonly #lines: RateLimitedLog;
@@ -294,8 +292,8 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * A node may have separate ports for clients and peers, so a joining server asks for the peer address. This method sends
-   * that address in the reply's `leader` field, and closes the connection. An empty address means "use this port".
+   * Answers a joining server that asks for this node's address for peers, which may differ from the address for clients.
+   * Sends the address in the reply's `leader` field, and closes the connection. An empty address means "use this port".
    */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;

@@ -72,8 +72,8 @@ export class PortGuard<Context> {
   }
 
   /**
-   * To prove that it knows a cluster key, the peer signs this server's challenge with an HMAC. Checks that proof. Returns an
-   * error text if no cluster key matches, otherwise undefined. Throws DecodeError if `frame` is not a proof.
+   * Checks the peer's proof that it knows a cluster key: an HMAC that covers this server's challenge. Returns an error text
+   * if no cluster key matches, otherwise undefined. Throws DecodeError if `frame` is not a proof.
    */
   problemOfProof(connection: Connection<Context>, frame: Frame): string | undefined {
     const exchange = this.#exchanges.get(connection);
@@ -86,8 +86,8 @@ export class PortGuard<Context> {
   }
 
   /**
-   * Proves to the peer that this server knows the cluster key: queues an HMAC of the handshake, including `helloReply`. The
-   * peer must first prove that it knows the key. Until then, this method does nothing.
+   * Proves to the peer that this server knows the cluster key: queues an HMAC of the handshake, including `helloReply`. Does
+   * nothing unless the peer has already proven that it knows the key.
    */
   prove(connection: Connection<Context>, helloReply: Bytes): void {
     const exchange = this.#exchanges.get(connection);

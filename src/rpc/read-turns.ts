@@ -101,7 +101,7 @@ export class ReadTurns {
 }
 
 /**
- * Each turn of the event loop has a time limit for reading input. Reading the clock is slow compared with a small request,
- * so the limit is checked only once per this many input chunks.
+ * The time limit for reading input is checked only once per this many input chunks, because reading the clock is slow
+ * compared with handling a small request.
  */
 const chunksPerCheck = 4;

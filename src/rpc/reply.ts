@@ -138,5 +138,5 @@ export function decodeRefusal(reader: ByteReader): Refusal {
   };
 }
 
-/** A refusal contains an error text and the leader's address. Each may have at most this many bytes. */
+/** The maximum size in bytes of each text in a refusal: the error text, and the leader's address. */
 const refusalTextBytesMax = 4096;

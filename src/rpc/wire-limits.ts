@@ -15,7 +15,7 @@ export const frameHeaderBytes = 16;
 export const frameBodyBytesMax = 24 * 1024 * 1024;
 
 /**
- * The maximum body size of a handshake frame, in bytes. It is small so that an unidentified peer cannot make this side
+ * The maximum body size of a handshake frame, in bytes. It is small so that an unidentified sender cannot make this side
  * buffer much data.
  */
 export const helloBytesMax = 4096;
@@ -61,7 +61,7 @@ export const outputKeptBytesMax = 256 * 1024;
 /** A graceful close is aborted if it makes no progress for this many ms. */
 export const closeGraceMs = 5000;
 
-/** When the peer half-closes a connection, it is kept open for at most this long to answer the remaining requests. */
+/** How long a server keeps a connection open to answer the remaining requests after the other side has half-closed it. */
 export const halfOpenMs = 10_000;
 
 // ---- Limits on the buffered input of one connection ----
@@ -73,8 +73,8 @@ export const unreadChunksMax = 16;
 /** How often a listener drops the connections that are stuck in the middle of a frame: see `frameProgressBytesMin`. */
 export const frameProgressMs = 5_000;
 /**
- * Once a peer has begun a frame, it must finish it or send this many more bytes every `frameProgressMs`. Otherwise the
- * server drops the connection.
+ * The minimum number of bytes of an unfinished frame that must arrive in each `frameProgressMs`. If fewer arrive and the
+ * frame is still unfinished, the server drops the connection.
  */
 export const frameProgressBytesMin = 1024;
 
@@ -99,8 +99,9 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * After connections have released many buffers, the server waits this many ms and runs the garbage collector. It waits
- * because the buffers may still be referenced at first. It does this `collections` times. One run takes about 1 ms.
+ * After connections have released many buffers, the server runs the garbage collector `collections` times, and waits
+ * `collectAfterMs` before each time. It waits because the buffers may still be referenced at first. One collection takes
+ * about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;
@@ -134,8 +135,8 @@ export const connectTimeoutMs = 2000;
  */
 export const attemptEveryMs = 250;
 /**
- * If a TCP connection attempt gets no answer, more attempts start in parallel. Each takes a file descriptor, so at most this
- * many run at once for one connection. At the limit, a new attempt replaces the second-oldest one.
+ * The most TCP connection attempts that one dial runs in parallel (see `attemptEveryMs`). Each takes a file descriptor. At
+ * the limit, a new attempt replaces the second-oldest one.
  */
 export const attemptsMax = 4;
 
@@ -148,9 +149,9 @@ export const backOffMinMs = 20;
 export const backOffMaxMs = 1000;
 
 /**
- * The pause before a reconnect grows with each attempt. It is reset once a connection has lasted this many ms.
- * Keep this below the election timeout. Otherwise, on an unstable network, the pause could grow so long that followers miss
- * the leader's heartbeats and start an election.
+ * Once a connection has lasted this many ms, the pause before a reconnect is reset to `backOffMinMs`. Keep this value below
+ * the election timeout. Otherwise, on an unstable network, the pause could grow so long that followers miss the leader's
+ * heartbeats and start an election.
  */
 export const stableMs = 100;
 
@@ -177,9 +178,9 @@ export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;
 
 /**
- * A ping cannot overtake a large frame. So the frame's sender would get no pong, and think that the receiver is dead. To
- * prevent this, the receiver sends pongs on its own once `unaskedPongBytesMin` bytes of the frame have arrived. It sends at
- * most one per `unaskedPongEveryMs`.
+ * Once `unaskedPongBytesMin` bytes of an unfinished frame have arrived, the receiver sends pongs without a ping, at most one
+ * per `unaskedPongEveryMs`. The sender's pings wait behind the large frame. So without these pongs, the sender would think
+ * that the receiver is dead.
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;

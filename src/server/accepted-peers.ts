@@ -7,7 +7,7 @@ import { frameKind } from "../rpc/frame.ts";
 import type { HelloPurpose } from "../rpc/hello.ts";
 import type { ConnectionInfo } from "../service/connection-info.ts";
 
-/** The accepted connections of peers, on all ports of this server. */
+/** The incoming connections from peers, on all ports of this server. */
 export interface PeerListeners {
   /** Calls `visit` with each connection whose hello (the first message on a connection) was accepted. */
   each(visit: (connection: Connection<ConnectionInfo>) => void): void;

@@ -16,7 +16,7 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The server requires enough file descriptors for this many peers, even if it has fewer. So a small cluster can grow. */
+/** The server requires file descriptors for at least this many peers, so that a smaller cluster can grow later. */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
@@ -26,8 +26,8 @@ const processDescriptors = 56;
 /** Connections reserved for handshakes in progress, during which the server cannot yet tell peers from clients. */
 const newConnectionsMin = 24;
 /**
- * This node opens at most this many connections to each peer. It normally has two: for control messages, and for large
- * messages. If one stops responding, the node dials a replacement while the old one is still open.
+ * This node opens at most this many connections to each peer. It normally has two: one for control messages, and one for
+ * large messages. If one stops responding, the node dials a replacement while the old one is still open.
  */
 const dialledPerMember = 4;
 const acceptedPerMember = 2 * (connectionsOfOneKindMax + unadmittedConnectionsMax);

@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * Each write to the Raft log (a batch) has a serial number. The file `admitted` says that the batch with this number was
-   * synced. So a log that ends before this batch has lost data.
+   * The number of the last batch that the file `admitted` records as synced. A batch is one write to the Raft log. A log
+   * that ends before this batch has lost data.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -182,8 +182,8 @@ class Examination {
   }
 
   /**
-   * The writes to the Raft log are numbered, and write number `#batchMin` is known to be synced. If the log ends before that
-   * write, reports corruption. Skips a log with other damage, because its real end is unknown.
+   * Reports corruption if the Raft log ends before batch `#batchMin`, which is known to be synced. Skips a log with other
+   * damage, because its real end is unknown.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;

@@ -22,8 +22,8 @@ export interface FormRequest {
   /** If the sender's data folder was restored from a backup, this is the backup's checksum. Otherwise "". */
   readonly backup: string;
   /**
-   * The first server in the configured list proposes the new cluster in this field. If it is undefined, the sender only
-   * asks for the receiver's state.
+   * The proposed new cluster. Only the first server in the configured list sets this field. If it is undefined, the sender
+   * only asks for the receiver's state.
    */
   readonly prepare: { readonly clusterId: string; readonly members: Members } | undefined;
 }

@@ -27,7 +27,7 @@ export interface FormationOptions {
   readonly level: number;
   /** Returns a random id for a new cluster. */
   readonly newId: () => string;
-  /** A new cluster needs all its servers. This callback logs which ones are still missing, and why. */
+  /** Logs which servers are still missing, and why. A new cluster needs all its servers. */
   readonly log: (line: string) => void;
   /**
    * Writes the new cluster's first log entries (its members and feature level) to disk, and then calls `done`. Only after
@@ -229,8 +229,9 @@ export class Formation {
 
   /**
    * Throws if `server` is forming a cluster whose id this node does not have.
-   * A node without any cluster id normally passes this check, because it gets the id later. The first node in the list of
-   * servers does not pass: it creates the id, so it must have lost its data.
+   *
+   * Exception: a node without any cluster id passes this check, because it gets the id later. The exception does not apply
+   * to the first node in the list of servers. That node creates the id, so if it has none, it has lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;

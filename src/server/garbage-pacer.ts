@@ -7,8 +7,8 @@ const collectEveryBytes = 2 * 1024 * 1024;
 const pauseMsMin = 25;
 
 /**
- * By itself, the runtime lets tens of MB of garbage pile up. This class runs the garbage collector sooner. Nearly all
- * garbage comes from requests and replies, so the class counts the network bytes to decide when.
+ * Runs the garbage collector earlier than the runtime would, which lets tens of MB of garbage pile up. Nearly all garbage
+ * comes from requests and replies, so this class counts the network bytes to decide when to collect.
  */
 export class GarbagePacer {
   readonly #traffics: readonly Traffic[];

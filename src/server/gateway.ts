@@ -64,8 +64,9 @@ export class Gateway {
   }
 
   /**
-   * Called after the handshake of any connection. HTTP clients use in-process connections, which `accept` creates. Such a
-   * connection now gets the login of its HTTP client. The metrics ignore its requests: see `requestEnded`.
+   * Gives an in-process connection (see `accept`) the login of its HTTP client. Also excludes the connection from the
+   * request metrics, because `requestEnded` counts HTTP requests. Called after each handshake. Does nothing for other
+   * connections.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;

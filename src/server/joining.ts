@@ -47,8 +47,8 @@ export class Joining {
   #asked: Address;
   #end: ClientEnd;
   /**
-   * A node with credentials must send its join request to a server's port for peers, but it knows only the port for clients.
-   * True while the node asks the server for the port for peers.
+   * True while this node asks a server for the address of its peer port. A node with a cluster key or a peer certificate
+   * must send its join request to that port, but at first it knows only the client port.
    */
   #isLocating = false;
   /**
@@ -56,7 +56,7 @@ export class Joining {
    * servers that it knew at first (`options.via`) may be down.
    */
   #learned: readonly Address[] = [];
-  /** This node asks the known servers in turn. This is the index of the server that `#nextServer` chose last. */
+  /** The index of the server that `#nextServer` chose last, among the known servers. */
   #at = 0;
   #timer: Timer | undefined;
   #isOver = false;

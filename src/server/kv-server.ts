@@ -521,8 +521,8 @@ export class KVServer {
 }
 
 /**
- * Whether peers may send requests with this method number. They may use every client method, because they forward clients'
- * requests and download snapshots as clients do.
+ * Whether peers may send requests with this method number. They may use the client methods up to `clientMethodMax`, because
+ * they forward clients' requests and download snapshots as clients do.
  */
 function isForPeers(number: number): boolean {
   return number <= clientMethodMax;

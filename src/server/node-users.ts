@@ -24,8 +24,8 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
 /** A node retries its proposal of a new signing key, or of an authentication reset, after this many ms without a result. */
 const proposalMs = 2000;
 /**
- * With authentication enabled, the node flushes the store after users change. Otherwise a restarted node could use the old
- * permissions until it has replayed its log. Each flush creates a file, so these flushes are at least this many ms apart.
+ * The shortest time between two flushes of the store after changes of users or permissions, in ms (see `#flushChanges`). The
+ * limit exists because each flush creates a file.
  */
 const flushEveryMs = 1000;
 
@@ -140,7 +140,8 @@ export class NodeUsers {
 
   /**
    * Logs `line`, and deletes the file `auth-reset`, which asks this server to reset authentication. If the deletion fails,
-   * the server may repeat the request at its next start. That is harmless: the cluster never repeats a recent reset.
+   * the server may propose the reset again at its next start. That is harmless: the cluster remembers the ids of its latest
+   * resets, and refuses them.
    */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;

@@ -38,8 +38,8 @@ export class OwnAddress {
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The server warns when the configured `servers` differ from the cluster's members. This field holds the members'
-   * addresses from the last warning, so that the server does not repeat it.
+   * The members' addresses at the time of the last warning that they differ from the setting `servers`. Used to avoid
+   * repeating that warning.
    */
   #loggedMembers = "";
 
@@ -82,8 +82,8 @@ export class OwnAddress {
   }
 
   /**
-   * The cluster's record of this node (`known`) is outdated, so this node asks the leader to update it. To find the leader,
-   * it tries every known address of the other members, because they may have moved too.
+   * Asks the leader to update this node's outdated entry (`known`) in the list of members. To find the leader, this node
+   * tries every known address of the other members, because they may have moved too.
    */
   #moved(known: Profile): void {
     const { others } = this.#options;

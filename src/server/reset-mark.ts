@@ -14,8 +14,8 @@ import { newId } from "../replica/folder/ids.ts";
 
 export const resetMarkName = "auth-reset";
 /**
- * A server that starts with the file `auth-reset` disables authentication for the whole cluster. A forgotten file must not
- * do that weeks later. So the server ignores a file that is older than this many ms.
+ * The server ignores a file `auth-reset` that is older than this many ms. Otherwise a forgotten file could disable
+ * authentication for the whole cluster at a restart weeks later.
  */
 const markLifeMs = 3_600_000;
 

@@ -1,8 +1,8 @@
 /** Limits of a server that cannot be configured. */
 
 /**
- * A peer needs two connections to this server: one for control messages, and one for large messages. It may have this many
- * of each kind. After a network fault, one may hang and one may be closing while the peer opens a third.
+ * The most connections of one kind (`control` or `bulk`) that a peer may have to this server. A peer normally needs one of
+ * each kind. After a network fault, one may hang and one may be closing while the peer opens a third.
  */
 export const connectionsOfOneKindMax = 3;
 /**
@@ -18,8 +18,8 @@ export const unadmittedConnectionsMax = 2;
 export const unknownPeerConnectionsMax = 128;
 export const unknownPeerConnectionsMin = 16;
 /**
- * The maximum number of open `form` connections. A server opens such a connection to form a new cluster, or to ask which
- * node is at an address.
+ * The maximum number of open `form` and `join` connections together. Another server opens such a connection to form a new
+ * cluster, to ask which node is at an address, or to join this cluster.
  */
 export const formConnectionsMax = 16;
 

@@ -70,7 +70,7 @@ function beginExclusive(path: string): Database | undefined {
 /**
  * Returns whether the lock works: a second connection to the file must be refused.
  *
- * The test must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
+ * This check must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
  * system drops all locks of the process on this file. SQLite keeps its descriptors open until the lock is released.
  */
 function excludesOthers(path: string): boolean {

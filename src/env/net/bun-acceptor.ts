@@ -5,13 +5,14 @@ import { codeOf } from "../error-code.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 
-/** A port accepts connections for at most this long in one turn of the event loop. It is the time between two heartbeats. */
+/** How long a port may accept connections in one turn of the event loop. The value is Raft's default heartbeat interval. */
 const turnMsMax = 50;
 /**
- * A port accepts this many connections in a turn even if that takes longer, so a slow machine resets no ordinary clients.
+ * A port may always accept this many connections in one turn, even if that takes longer than `turnMsMax`. Otherwise a slow
+ * machine would reset the connections of ordinary clients.
  */
 const turnConnectionsMin = 256;
-/** The wait before the next attempt, when a port cannot be opened again. */
+/** If reopening the port fails, the next attempt follows after this many ms. */
 const retryMs = 100;
 
 /**
@@ -24,7 +25,9 @@ const retryMs = 100;
  */
 export class BunAcceptor implements Acceptor {
   readonly port: number;
-  /** The IP address of the port. Listening on a host name again would block the event loop for a lookup. */
+  /**
+   * The IP address on which the port is reopened. With a host name, reopening would block the event loop for a DNS lookup.
+   */
   readonly #ip: string;
   readonly #accept: (socket: Socket) => SocketHandler;
   /** Undefined while the port is closed. */

@@ -137,7 +137,8 @@ export class BunSocket implements Socket {
         if (problem === undefined) this.#secured(context);
         else rejected(problem);
       };
-      // With `rejectUnauthorized`, Bun would disconnect before we can send the reason. So we check the certificate above.
+      // With `rejectUnauthorized`, Bun would disconnect before this server can send the reason. So `#problemOfDialler`
+      // checks the certificate instead.
       const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
       this.#upgrade(context, rules, { isServer: true, initialData: first });
     };

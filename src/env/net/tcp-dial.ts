@@ -27,8 +27,8 @@ export interface DialRuntime {
   /** Wraps a connected node:net socket in a `Socket`, and passes that to `opened`. */
   adopt(connection: NodeSocket, opened: (socket: Socket) => SocketHandler): void;
   /**
-   * Bun may report ECONNREFUSED when the network has no route to `address`. This method checks the route. It returns the
-   * real error code if the route is missing, otherwise undefined.
+   * Checks whether this machine has a route to `address`. Returns the error code if it has none, otherwise undefined. Needed
+   * because Bun may report a missing route as ECONNREFUSED.
    */
   noRouteTo?(address: string, port: number): Promise<string | undefined>;
 }

@@ -9,7 +9,9 @@ import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { unpackerOf } from "../disk/compressed-file.ts";
 import { codeOf } from "../error-code.ts";
 
-/** One user key in a backup: its row in the SQL table `kv`, plus `lease` and `expires` from the table `lifetimes`. */
+/**
+ * A key that a client wrote: its row in the backup's SQL table `kv`, plus `lease` and `expires` from the table `lifetimes`.
+ */
 export interface BackupRow {
   readonly key: Bytes;
   readonly value: Bytes;
@@ -20,7 +22,10 @@ export interface BackupRow {
   readonly expires?: number | undefined;
 }
 
-/** An internal record of the store, as opposed to a user's key. A backup keeps these in the SQL table `state`. */
+/**
+ * An internal row of the store, such as a lease, as opposed to a client's key. A backup keeps these in the SQL table
+ * `state`.
+ */
 export interface OtherRow {
   readonly storeKey: Bytes;
   readonly value: Bytes;

@@ -235,7 +235,7 @@ export class SqliteBlocks {
 }
 
 /**
- * The pages of one level of SQLite's B-tree, from left to right. Despite the name, they may be inner pages. `leaves[i]` is a
+ * The pages at one depth of SQLite's B-tree, from left to right. Despite the name, they may be inner pages. `leaves[i]` is a
  * page number, and `lastBlocks[i]` is the highest block number in or below that page.
  */
 interface Leaves {

@@ -93,9 +93,9 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // A new key gets status 201. This nested transaction tests whether the key is new.
-  // Do not use the put's previous record for this test. The servers keep each result for retries, and a result with a record
-  // may be too large to keep.
+  // This nested transaction tests whether the key is new, because a new key gets status 201. Do not ask the put for the
+  // key's previous record instead: the servers keep each result for retries, and a result with a record may be too large to
+  // keep.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client

@@ -36,7 +36,7 @@ const encoded = new WeakMap<WatchUpdate, Bytes>();
 class EventStream {
   readonly #call: ApiCall;
   readonly #watch: Watch;
-  /** A client may reconnect in the middle of a revision. It has already received this many events of that revision. */
+  /** How many events of the stream's first revision the client already has. Above 0 if it reconnected within a revision. */
   readonly #received: number;
   #keepAlive: Timer | undefined;
   #patience: Timer | undefined;

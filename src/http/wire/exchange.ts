@@ -78,7 +78,7 @@ export class Exchange {
     return this.#head;
   }
 
-  /** Reads the body. A request that is refused before this call costs no memory for its body. */
+  /** Reads the request's body. Check the request before this call, so that a refused request uses no memory for its body. */
   async readBody(bytesMax: number): Promise<Bytes> {
     const { bodyBytes, headers, isOld } = this.#head!;
     const body = new ByteQueue();

@@ -38,8 +38,7 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * After the connections have released much memory, the next few calls of `#closeOverdue` each force a garbage collection.
-   * This field counts those calls down.
+   * How many more calls of `#closeOverdue` force a garbage collection. Set when the connections have released much memory.
    */
   #collections = 0;
   #isClosing = false;

@@ -7,8 +7,8 @@ export type StallPart = (typeof stallParts)[number];
 /** The event loop, the log or the store is reported as stalled after this many ms without progress. */
 const stallMsMin = 1_000;
 /**
- * While the event loop is stalled, the server cannot answer health probes. So it reports the stall afterwards, for this
- * many ms.
+ * How long a stall of the event loop is still reported after it has ended, in ms. During the stall itself, the server cannot
+ * answer health probes.
  */
 const loopStallShownMs = 3_000;
 

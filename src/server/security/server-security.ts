@@ -101,8 +101,8 @@ export class ServerSecurity {
   }
 
   /**
-   * A handshake claims a role and a node id. Returns an error message if the connection's credentials do not match that
-   * claim, and otherwise undefined. `PortGuard` must already have checked the connection's TLS and cluster key.
+   * Checks that the connection's credentials match the role and the node id in its handshake. Returns an error message, or
+   * undefined if they match. `PortGuard` must already have checked the connection's TLS and cluster key.
    */
   problemOf(connection: Link, { role, nodeId }: Hello): string | undefined {
     if (role === "client") return this.#problemOfClient(connection);
@@ -112,8 +112,8 @@ export class ServerSecurity {
   }
 
   /**
-   * A peer asks to list the node `nodeId` as a member, with the name and address in `profile`. Returns an error text if the
-   * peer's credentials do not allow this, otherwise undefined. To rename a member, the peer needs a certificate that is
+   * Checks whether a peer's credentials allow it to list the node `nodeId` as a member, with the name and address in
+   * `profile`. Returns an error text, or undefined if they do. To rename a member, the peer needs a certificate that is
    * valid for both the old and the new name.
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
