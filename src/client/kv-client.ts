@@ -387,9 +387,11 @@ export class KVClient extends KeyClient {
 
   /** Returns a new client with the same options and cluster id. It starts with all server addresses that this one knows. */
   duplicate(): KVClient {
-    const { search, env, timeoutMs } = this.#core;
+    const { search, env, timeoutMs, credentials } = this.#core;
+    const password = credentials?.password;
+    const options = { ...this.#options, timeoutMs, ...(password !== undefined && { password }) };
     const addresses = search.ends.map(({ address }) => address);
-    return new KVClient(clientEndsOf(addresses, env, this.clusterId), { ...this.#options, timeoutMs });
+    return new KVClient(clientEndsOf(addresses, env, this.clusterId), options);
   }
 
   /**

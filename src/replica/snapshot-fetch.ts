@@ -267,6 +267,7 @@ class Transfer {
       if (this.#isReplaced) return replacedText;
       if (this.isStopped || clock.monotonicMs() > untilMs) return "its source cannot be reached";
       await new Promise<void>((resolve) => clock.after(retryMs, resolve));
+      if (this.#isReplaced) return replacedText;
     }
   }
 

@@ -203,3 +203,11 @@ test("a typing error grants nothing, and no error or inspection shows a password
     expect(await errorOf(client.roles.grant("r", "read", keys as never))).toBeInstanceOf(TypeError);
   expect(await errorOf(client.users.add("a", undefined as never))).toBeInstanceOf(TypeError);
 });
+
+test(
+  "a duplicate of a client that has changed its own password logs in with the new one",
+  withUsers(async ({ admin }) => {
+    await admin.users.setPassword("root", "a new secret");
+    expect((await admin.duplicate().auth.status()).user).toBe("root");
+  }),
+);

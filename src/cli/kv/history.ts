@@ -3,7 +3,7 @@ import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { writeLines } from "../output/line-writer.ts";
 import { keyNotFound } from "../output/messages.ts";
-import { decodeArgument } from "../output/output.ts";
+import { decodeArgument, jsonText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { limitFlag, numberFlag, revisionFlag } from "./range-flags.ts";
 import { writeField } from "./record-lines.ts";
@@ -42,7 +42,7 @@ export const historyCommand: Command = {
       const count = await writeLines(context.stdout, versions, (lines, version) => {
         const type = version.isDeleted ? "delete" : "put";
         if (settings.format === "json")
-          return lines.text(JSON.stringify(versionJson(key, version, settings.encoding)));
+          return lines.text(jsonText(versionJson(key, version, settings.encoding)));
         lines.text(`${version.revision}`);
         lines.text(type);
         if (!version.isDeleted) writeField(lines, version.value, settings);

@@ -1,5 +1,5 @@
 import { KVError } from "../../client/kv-error.ts";
-import type { Bytes } from "../../lib/bytes.ts";
+import { type Bytes, toHex } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import type { Client, Input } from "../context.ts";
 import { readLines } from "../input.ts";
@@ -153,10 +153,15 @@ export class ImportJob {
    * its line number; the puts before it are stored.
    */
   async #storeEachLine(batch: Batch): Promise<void> {
+    // Later batches were sent already. An earlier line must not overwrite what they have stored under the same key.
+    const later = this.#inFlight.slice(1);
+    await Promise.allSettled(later.map(({ stored }) => stored));
+    const newer = new Set(later.flatMap(({ isStored, puts }) => (isStored ? puts.map(({ key }) => toHex(key)) : [])));
     for (const [index, put] of batch.puts.entries()) {
       const line = batch.lines[index]!;
       this.nextLine = line;
       if (this.#isStopped) return;
+      if (newer.has(toHex(put.key))) continue;
       try {
         await this.#store([put], put.key.length + put.value.length);
       } catch (error) {

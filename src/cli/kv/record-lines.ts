@@ -3,18 +3,18 @@ import { recordJson } from "../../client/record-json.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import type { Settings } from "../context.ts";
 import type { LineWriter } from "../output/line-writer.ts";
-import { encodeText, jsonField } from "../output/output.ts";
+import { encodeText, jsonField, jsonText } from "../output/output.ts";
 
 /** Writes a key and its value as one line: separated by a tab, or as one JSON object. */
 export function writeRecord(lines: LineWriter, key: Bytes, record: KeyRecord, settings: Settings): void {
-  if (settings.format === "json") return lines.text(JSON.stringify(recordFields(key, record, settings)));
+  if (settings.format === "json") return lines.text(jsonText(recordFields(key, record, settings)));
   writeField(lines, key, settings);
   writeField(lines, record.value, settings);
 }
 
 /** Writes a line with only the key. */
 export function writeKey(lines: LineWriter, key: Bytes, settings: Settings): void {
-  if (settings.format === "json") lines.text(JSON.stringify(jsonField("key", key, settings.encoding)));
+  if (settings.format === "json") lines.text(jsonText(jsonField("key", key, settings.encoding)));
   else writeField(lines, key, settings);
 }
 

@@ -49,10 +49,15 @@ export { jsonField } from "../../client/record-json.ts";
 /** Characters that JSON allows in a string, but that control a terminal or the direction of its text. */
 const terminalControls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
-/** Returns the object as one line of JSON, without any character that could control a terminal. */
+const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
+
+/** Returns the object as JSON, without any character that could control a terminal. */
+export function jsonText(object: unknown): string {
+  return JSON.stringify(object).replace(terminalControls, escaped);
+}
+
 export function jsonLine(object: unknown): string {
-  const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return `${JSON.stringify(object).replace(terminalControls, escaped)}\n`;
+  return `${jsonText(object)}\n`;
 }
 
 /**

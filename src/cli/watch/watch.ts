@@ -9,7 +9,7 @@ import { untilInterrupted } from "../interruption.ts";
 import { numberFlag, rangeFlags, rangeOf, rangeOptions } from "../kv/range-flags.ts";
 import { writeField } from "../kv/record-lines.ts";
 import { LineWriter } from "../output/line-writer.ts";
-import { decodeArgument } from "../output/output.ts";
+import { decodeArgument, jsonText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { EventProgram } from "./event-program.ts";
 
@@ -143,7 +143,7 @@ async function printEvents(
 
 function writeEvent(lines: LineWriter, event: WatchEvent, settings: Settings): void {
   const { type, revision, key, record, previous } = event;
-  if (settings.format === "json") return lines.text(JSON.stringify(eventJson(event, settings.encoding)));
+  if (settings.format === "json") return lines.text(jsonText(eventJson(event, settings.encoding)));
   lines.text(`${revision}`);
   lines.text(type);
   writeField(lines, key, settings);

@@ -50,6 +50,11 @@ export class Credentials {
     return false;
   }
 
+  /** The password with which the client logs in now. Undefined for a token or a certificate. */
+  get password(): string | undefined {
+    return this.#given.type === "password" ? this.#given.password : undefined;
+  }
+
   dropToken(): void {
     this.#token = undefined;
   }
