@@ -92,8 +92,8 @@ servers:
 # levelMax: 65535
 
 # error, warn, info or debug. SIGHUP makes a server without a terminal read this file again: logLevel, history,
-# connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes and quotaBytes change at once, the rest
-# at the next start.
+# connections, requestsInFlight, logTailEntries, logTailBytes, uncommittedBytes, quotaBytes and the paths of certificates
+# and keys change at once, the rest at the next start.
 # logLevel: info
 
 # text, or json for one object on each line.

@@ -532,7 +532,7 @@ test("a member gives up a process for another member only when it is silent, and
   expect([world.take(), world.admission.admittedBoot(n2)]).toEqual([["refused 2 b"], undefined]);
 });
 
-test("a member that has answered is asked again when it checks another process of the same node", () => {
+test("a member also holds a process that it is about to admit", () => {
   const world = new World();
   const e = boot(1, "e");
   world.admit(n3, startOf(third));
@@ -542,10 +542,9 @@ test("a member that has answered is asked again when it checks another process o
   world.meet(n2, startOf(a));
   world.sync();
   world.answerMember(n3, third, n2, {});
+  world.take();
   world.hear(n3, third, { kind: "ask-release", nodeId: n2, bootId: b.id });
-  world.answerMember(n1, e, n2, {});
-  world.answerMember(n3, third, n2, { admitted: b });
-  expect(world.events).toEqual(["admitted 1 e", "refused 2 a"]);
+  expect(world.take()).toEqual(["a: holds -?", "d: held"]);
 });
 
 test("members of an older level are asked with the older question", () => {

@@ -1,39 +1,19 @@
 import type { NodeId } from "../../raft/types.ts";
 import type { Boot, ProcessStart } from "../../rpc/hello.ts";
-import type { BootList } from "./boot-list.ts";
-import type { BootMemory } from "./boot-memory.ts";
+import type { AdmissionOptions } from "./admission-options.ts";
 import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
-import { askEveryMs, LifeCheck, type LifeCheckOptions } from "./life-check.ts";
-import type { Applicant, NodeProcesses } from "./node-processes.ts";
-
-export interface AdmissionOptions extends LifeCheckOptions {
-  readonly boots: BootList;
-  readonly memory: BootMemory;
-  /** Whether a process of a member understands the message `ask-release`. If not, it is asked with `ask-member`. */
-  readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
-  /** Returns a node's latest boot (process start) as recorded in the replicated state. */
-  readonly replicated: (nodeId: NodeId) => Boot | undefined;
-  readonly isMember: (nodeId: NodeId) => boolean;
-  /** Closes the connections with a process. If the process still runs, it connects again, and gets a new check. */
-  readonly hangUp: (nodeId: NodeId, bootId: string) => void;
-  /**
-   * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has
-   * probably exited. Raft must forget that peer's replication progress.
-   */
-  readonly ended: (nodeId: NodeId) => void;
-  /** Called when this node has checked the data folder of a peer's new process, and begins to accept its Raft messages. */
-  readonly admitted: (nodeId: NodeId, boot: Boot) => void;
-  /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
-  readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
-  /**
-   * Called when the member `by` tells this process to wait. That member is still connected to an earlier process with the
-   * same node id, and ignores this process until the earlier one ends.
-   */
-  readonly waits: (by: NodeId) => void;
-  /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
-  readonly isDuplicate: (nodeId: NodeId, text: string) => void;
-}
+import { duplicateText, nameOf, refusalText } from "./boot-texts.ts";
+import { askEveryMs } from "./life-check.ts";
+import {
+  type Applicant,
+  addWaiting,
+  type Hold,
+  type NodeProcesses,
+  newApplicant,
+  noProcesses,
+  type Undo,
+} from "./node-processes.ts";
 
 /** Limits the memory for records of peers. Above this many records, those of disconnected non-members are deleted. */
 const nodesMax = 256;
@@ -92,9 +72,9 @@ export class Admission {
     const { applicant } = node;
     // If this node waits for an answer from this process, the question may have been lost with the old connection. So ask
     // again at once.
-    if (node.life?.bootId === id) node.life.reconnected();
+    for (const life of [node.life, applicant?.life]) if (life?.bootId === id) life.reconnected();
     if (applicant?.start.boot.id === id) applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-    else if (node.admitted?.boot.id !== id) node.next = start;
+    else if (node.admitted?.boot.id !== id) addWaiting(node, start);
     this.#schedule();
   }
 
@@ -119,19 +99,21 @@ export class Admission {
         });
         return;
       case "ask-member": {
-        const remembered = this.remembered(message.nodeId);
-        send(from, bootId, { kind: "member-answer", nodeId: message.nodeId, remembered });
+        const { nodeId } = message;
+        // This node will ask that member to release the new boot. Until then, the member must not refuse the original for
+        // it.
+        const isOpen =
+          this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
+        const remembered = isOpen ? this.#rememberedBefore(nodeId) : this.remembered(nodeId);
+        send(from, bootId, { kind: "member-answer", nodeId, remembered });
         return;
       }
       case "ask-release": {
         const isReleased = this.#release(message.nodeId, message.bootId);
-        send(from, bootId, {
-          ...message,
-          kind: "release-answer",
-          isReleased,
-          remembered: this.remembered(message.nodeId),
-        });
-        this.#askRivalAgain(from, message.nodeId, message.bootId);
+        const remembered = isReleased
+          ? this.remembered(message.nodeId)
+          : this.#rememberedBefore(message.nodeId);
+        send(from, bootId, { ...message, kind: "release-answer", isReleased, remembered });
         return;
       }
       case "release-answer":
@@ -181,35 +163,15 @@ export class Admission {
   #processesOf(nodeId: NodeId): NodeProcesses {
     const found = this.#nodes.get(nodeId);
     if (found !== undefined) return found;
-    const node = {
-      admitted: undefined,
-      life: undefined,
-      undo: undefined,
-      applicant: undefined,
-      next: undefined,
-      refused: undefined,
-      lateProofs: new Map(),
-      lateProofsDueMs: 0,
-      unanswered: new Map(),
-    };
+    const node = noProcesses();
     this.#nodes.set(nodeId, node);
     return node;
   }
 
   #advance(nodeId: NodeId, node: NodeProcesses): void {
-    const { clock, isConnected, silenceMs } = this.#options;
     this.#askForLateProofs(nodeId, node);
     this.#askMembersAgain(nodeId, node);
-    if (node.next !== undefined) {
-      const open =
-        node.applicant && isConnected(nodeId, node.applicant.start.boot.id) ? node.applicant : undefined;
-      // The next process may be the very one that the other member counts. So a process that is held lets it go first.
-      const isHeld = open?.heldBy !== undefined && clock.monotonicMs() - open.heldBy.sinceMs >= silenceMs;
-      if (open === undefined || isHeld) {
-        this.#startAdmission(nodeId, node, node.next);
-        node.next = open?.start;
-      }
-    }
+    if (node.waiting.length > 0) this.#startNext(nodeId, node);
     const { applicant } = node;
     if (applicant === undefined) return;
     if (applicant.phase === "earlier") this.#awaitEarlier(nodeId, node, applicant);
@@ -217,21 +179,29 @@ export class Admission {
     else if (applicant.phase === "members") this.#awaitMembers(nodeId, applicant);
   }
 
-  #startAdmission(nodeId: NodeId, node: NodeProcesses, start: ProcessStart): void {
-    node.applicant = {
-      start,
-      earlier: node.admitted,
-      phase: "earlier",
-      askedAtMs: Number.NEGATIVE_INFINITY,
-      toProve: new Map(),
-      awaited: new Map(),
-      strangersDueMs: 0,
-      savedBefore: this.#options.memory.of(nodeId)?.boot,
-      askedToRelease: new Set(),
-      heldBy: undefined,
-      isToldToWait: false,
-    };
-    if (node.admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
+  /** Begins the check of the first waiting process, unless the present check can still go on. */
+  #startNext(nodeId: NodeId, node: NodeProcesses): void {
+    const { clock, isConnected, silenceMs } = this.#options;
+    if (node.applicant?.life.isGone() === true) this.#drop(nodeId, node, node.applicant);
+    const { applicant, admitted } = node;
+    node.waiting = node.waiting.filter(
+      ({ boot }) => boot.id !== admitted?.boot.id && isConnected(nodeId, boot.id),
+    );
+    // A waiting process may be the very one that the other member counts. So a process that is held lets it go first.
+    const isHeld =
+      clock.monotonicMs() - (applicant?.heldBy?.sinceMs ?? Number.POSITIVE_INFINITY) >= silenceMs;
+    const next = applicant === undefined || isHeld ? node.waiting.shift() : undefined;
+    if (next === undefined) return;
+    if (applicant !== undefined) node.waiting.push(applicant.start);
+    node.applicant = newApplicant(this.#options, nodeId, next, admitted);
+    if (admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
+  }
+
+  /** Ends the check of a process that is disconnected or silent. If it still runs, it connects again. */
+  #drop(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
+    this.#takeBack(nodeId, node, applicant);
+    node.applicant = undefined;
+    this.#options.hangUp(nodeId, applicant.start.boot.id);
   }
 
   /**
@@ -247,24 +217,27 @@ export class Admission {
 
   /** Whether a member still counts another process of the peer. Asks that member again when it is time. */
   #isHeld(nodeId: NodeId, applicant: Applicant): boolean {
-    const { clock, send, silenceMs } = this.#options;
+    const { clock, send, mayAskRelease, silenceMs } = this.#options;
     const { heldBy, start } = applicant;
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
-    if (nowMs - applicant.askedAtMs < askEveryMs) return true;
+    if (nowMs - heldBy.askedAtMs < askEveryMs) return true;
     // Count only the time since the last question: this node asks nothing while the old process answers it.
-    if (nowMs - applicant.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
-    applicant.askedAtMs = nowMs;
-    const question = { kind: "ask-release", nodeId, bootId: start.boot.id } as const;
-    return (
-      send(heldBy.member, this.admittedBoot(heldBy.member)?.id ?? "", question) &&
-      nowMs - heldBy.heardAtMs < silenceMs
-    );
+    if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
+    heldBy.askedAtMs = nowMs;
+    const bootId = this.admittedBoot(heldBy.member)?.id;
+    if (
+      bootId === undefined ||
+      !mayAskRelease(heldBy.member, bootId) ||
+      nowMs - heldBy.heardAtMs >= silenceMs
+    )
+      return false;
+    return send(heldBy.member, bootId, { kind: "ask-release", nodeId, bootId: start.boot.id });
   }
 
   #earlierAnswered(from: NodeId, bootId: string): void {
     const node = this.#nodes.get(from);
-    if (node?.life?.bootId === bootId) node.life.answered();
+    for (const life of [node?.life, node?.applicant?.life]) if (life?.bootId === bootId) life.answered();
     if (node?.applicant?.phase !== "earlier" || node.admitted?.boot.id !== bootId) return;
     this.#tellToWait(from, node.applicant, `This member has admitted ${nameOf(node.admitted.boot)}`);
   }
@@ -273,12 +246,7 @@ export class Admission {
     this.#options.send(nodeId, applicant.start.boot.id, { kind: "waiting" });
     if (applicant.isToldToWait) return;
     applicant.isToldToWait = true;
-    this.#options.isDuplicate(
-      nodeId,
-      `Two processes say that they are node ${nodeId}, and both answer. ${reason}, and ` +
-        `${nameOf(applicant.start.boot)} waits until that one has ended. If neither ends by itself, one of their data ` +
-        "folders is a copy of the other: stop the server that you do not want, and never start it again",
-    );
+    this.#options.isDuplicate(nodeId, duplicateText(nodeId, applicant.start.boot, reason));
   }
 
   /**
@@ -287,8 +255,18 @@ export class Admission {
    */
   #release(nodeId: NodeId, bootId: string): boolean {
     const node = this.#nodes.get(nodeId);
-    const other = node?.admitted ?? node?.applicant?.earlier;
-    if (node === undefined || other === undefined || other.boot.id === bootId) return true;
+    if (node === undefined) return true;
+    const { applicant } = node;
+    // A process whose boot is saved may be admitted at any moment, without a further question to that member.
+    if (
+      applicant?.start.boot.id !== bootId &&
+      (applicant?.phase === "sync" || applicant?.phase === "members")
+    ) {
+      if (!applicant.life.isGone()) return false;
+      this.#drop(nodeId, node, applicant);
+    }
+    const other = node.admitted ?? node.applicant?.earlier;
+    if (other === undefined || other.boot.id === bootId) return true;
     if (node.admitted !== undefined && node.life?.isGone() === false) return false;
     this.#stopCounting(nodeId, node);
     // The other member relies on this answer. So the old process must pass a new check, even if the new one is refused here.
@@ -297,36 +275,55 @@ export class Admission {
     return true;
   }
 
-  /**
-   * The member `from` checks the process `bootId` of a peer. If this node checks another process of that peer, an earlier
-   * answer of that member is out of date. So this node asks again.
-   */
-  #askRivalAgain(from: NodeId, nodeId: NodeId, bootId: string): void {
-    const applicant = this.#nodes.get(nodeId)?.applicant;
-    if (applicant?.phase !== "members" || applicant.start.boot.id === bootId || applicant.awaited.has(from))
-      return;
-    if (this.#ask(from, nodeId)) applicant.awaited.set(from, this.#answerDueMs);
-  }
-
   #releaseAnswered(from: NodeId, bootId: string, answer: ReleaseAnswer): void {
     const { nodeId, isReleased, remembered } = answer;
     const node = this.#nodes.get(nodeId);
     const applicant = node?.applicant?.start.boot.id === answer.bootId ? node.applicant : undefined;
     if (node === undefined || !this.isAdmitted(from, bootId)) return;
-    const nowMs = this.#options.clock.monotonicMs();
-    if (applicant?.heldBy?.member === from) {
-      applicant.heldBy.heardAtMs = nowMs;
-      if (isReleased) applicant.heldBy = undefined;
-      // The member gives up a silent process after `silenceMs`. So a process that it holds for longer does answer.
-      else if (nowMs - applicant.heldBy.sinceMs > 2 * this.#options.silenceMs)
-        this.#tellToWait(nodeId, applicant, `Node ${from} has admitted the other one`);
-    } else if (applicant?.phase === "members" && !isReleased) {
-      this.#takeBack(nodeId, node, applicant);
-      applicant.phase = "earlier";
-      applicant.askedAtMs = nowMs;
-      applicant.heldBy = { member: from, sinceMs: nowMs, heardAtMs: nowMs };
-    } else if (applicant?.phase === "members" || this.isAdmitted(nodeId, answer.bootId))
+    if (applicant?.phase === "members" ? isReleased : this.isAdmitted(nodeId, answer.bootId)) {
+      if (isReleased) node.releasedBy.add(from);
       this.#memberAnswered(from, bootId, nodeId, remembered);
+      if (!isReleased) this.#holdAdmitted(nodeId, node, from);
+    } else if (applicant !== undefined) {
+      if (applicant.phase === "members") this.#hold(nodeId, node, applicant, from);
+      else if (applicant.heldBy?.member === from)
+        this.#heardOfHold(nodeId, applicant, applicant.heldBy, isReleased);
+      // The member may be gone when the check goes on. So its memory counts now.
+      this.#proveFirst(nodeId, node, applicant, remembered);
+    }
+  }
+
+  /** Makes a process wait, because `member` still counts another process of the same node. */
+  #hold(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, member: NodeId): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#takeBack(nodeId, node, applicant);
+    applicant.phase = "earlier";
+    applicant.heldBy = { member, sinceMs: nowMs, askedAtMs: nowMs, heardAtMs: nowMs };
+  }
+
+  /** Like `#hold`, for a process that was admitted before the answer of `member` arrived. */
+  #holdAdmitted(nodeId: NodeId, node: NodeProcesses, member: NodeId): void {
+    const { admitted } = node;
+    if (admitted === undefined) return;
+    this.#withdraw(nodeId, node);
+    if (node.applicant !== undefined) addWaiting(node, node.applicant.start);
+    node.applicant = newApplicant(this.#options, nodeId, admitted, undefined);
+    this.#hold(nodeId, node, node.applicant, member);
+  }
+
+  #heardOfHold(nodeId: NodeId, applicant: Applicant, hold: Hold, isReleased: boolean): void {
+    hold.heardAtMs = this.#options.clock.monotonicMs();
+    if (isReleased) applicant.heldBy = undefined;
+    // The member gives up a silent process after `silenceMs`. So a process that it holds for longer does answer.
+    else if (hold.heardAtMs - hold.sinceMs > 2 * this.#options.silenceMs)
+      this.#tellToWait(nodeId, applicant, `Node ${hold.member} has admitted the other one`);
+  }
+
+  /** Like `remembered`, but without a boot that may still be taken back, because no message of it has counted. */
+  #rememberedBefore(nodeId: NodeId): Remembered {
+    const node = this.#nodes.get(nodeId);
+    const undo = node?.applicant?.undo ?? (node?.admitted && node.undo);
+    return { ...this.remembered(nodeId), ...(undo && { admitted: undo.savedBefore }) };
   }
 
   /**
@@ -334,12 +331,22 @@ export class Admission {
    * refuse the true folder.
    */
   #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    const { memory, isMember } = this.#options;
-    if (memory.of(nodeId)?.boot?.id === applicant.start.boot.id)
-      memory.admit(nodeId, applicant.savedBefore, isMember, () => {});
+    this.#undo(nodeId, applicant.undo);
+    applicant.undo = undefined;
     node.admitted ??= applicant.earlier;
     applicant.toProve.clear();
     applicant.awaited.clear();
+  }
+
+  /** Ends an admission that was wrong. If no message of the process has counted, the true folder need not know its boot. */
+  #withdraw(nodeId: NodeId, node: NodeProcesses): void {
+    this.#stopCounting(nodeId, node);
+    this.#undo(nodeId, node.undo);
+  }
+
+  #undo(nodeId: NodeId, undo: Undo | undefined): void {
+    const { memory, isMember } = this.#options;
+    if (undo !== undefined) memory.admit(nodeId, undo.savedBefore, isMember, () => {});
   }
 
   #stopCounting(nodeId: NodeId, node: NodeProcesses): void {
@@ -378,6 +385,8 @@ export class Admission {
   #sync(nodeId: NodeId, applicant: Applicant): void {
     const { memory, isMember } = this.#options;
     applicant.phase = "sync";
+    applicant.undo = { savedBefore: memory.of(nodeId)?.boot };
+    this.#processesOf(nodeId).releasedBy.clear();
     memory.admit(nodeId, applicant.start.boot, isMember, () => {
       if (this.#nodes.get(nodeId)?.applicant === applicant) this.#askMembers(nodeId, applicant);
     });
@@ -410,10 +419,12 @@ export class Admission {
   #ask(member: NodeId, about: NodeId): boolean {
     const { send, mayAskRelease } = this.#options;
     const boot = this.admittedBoot(member);
-    const { unanswered, applicant } = this.#processesOf(about);
+    const { unanswered, applicant, admitted, releasedBy } = this.#processesOf(about);
     if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
     else unanswered.delete(member);
     if (boot === undefined) return false;
+    if (admitted !== undefined && !releasedBy.has(member) && mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: admitted.boot.id });
     if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
       return send(member, boot.id, { kind: "ask-member", nodeId: about });
     applicant.askedToRelease.add(member);
@@ -474,11 +485,11 @@ export class Admission {
       node.lateProofsDueMs = this.#answerDueMs;
   }
 
-  #admit(nodeId: NodeId, { start, savedBefore }: Applicant): void {
+  #admit(nodeId: NodeId, { start, life, undo }: Applicant): void {
     const node = this.#processesOf(nodeId);
     node.admitted = start;
-    node.life = new LifeCheck(this.#options, nodeId, start.boot.id);
-    node.undo = { savedBefore };
+    node.life = life;
+    node.undo = undo;
     node.applicant = undefined;
     node.refused = undefined;
     node.lateProofs.clear();
@@ -545,12 +556,9 @@ export class Admission {
   }
 
   #refuse(nodeId: NodeId, node: NodeProcesses, { boot }: ProcessStart, problem: BootProblem): void {
-    const text = textOf(nodeId, boot, problem);
+    const text = refusalText(nodeId, boot, problem);
     if (node.admitted?.boot.id === boot.id) {
-      const { memory, isMember } = this.#options;
-      this.#stopCounting(nodeId, node);
-      // Nothing is built on a process whose messages never counted. So the true folder need not know its boot.
-      if (node.undo !== undefined) memory.admit(nodeId, node.undo.savedBefore, isMember, () => {});
+      this.#withdraw(nodeId, node);
       // A process that waits must not fall back to the refused one.
       if (node.applicant !== undefined) node.applicant.earlier = undefined;
     }
@@ -561,23 +569,4 @@ export class Admission {
     node.refused = { bootId: boot.id, text };
     this.#options.refused(nodeId, boot.id, text);
   }
-}
-
-function nameOf({ number, id }: Boot): string {
-  return `its start ${number} (${id})`;
-}
-
-function textOf(nodeId: NodeId, boot: Boot, problem: BootProblem): string {
-  const what =
-    problem.kind === "boot"
-      ? `does not know ${nameOf(problem.boot)}, which this cluster has seen`
-      : problem.kind === "term"
-        ? `was at term ${problem.found} when it was started, and node ${nodeId} had already acted in term ` +
-          `${problem.remembered}`
-        : `had the log up to entry ${problem.found} when it was started, and node ${nodeId} had already acknowledged ` +
-          `entry ${problem.remembered}`;
-  return (
-    `The data folder of node ${nodeId}, ${nameOf(boot)}, ${what}: it is a copy of the node's folder, or was set back ` +
-    "to an earlier state, and has lost what the node promised"
-  );
 }

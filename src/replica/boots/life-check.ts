@@ -33,7 +33,8 @@ export class LifeCheck {
     const { clock, send, isConnected, silenceMs } = this.#options;
     if (!isConnected(this.#nodeId, this.bootId)) return true;
     const waitedMs = clock.monotonicMs() - this.#pingedAtMs;
-    if (!this.#isAnswered) return waitedMs >= silenceMs;
+    // A ping from long ago says nothing about the present.
+    if (!this.#isAnswered && waitedMs < 4 * silenceMs) return waitedMs >= silenceMs;
     if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-folder", boots: [] })) {
       this.#isAnswered = false;
       this.#pingedAtMs = clock.monotonicMs();

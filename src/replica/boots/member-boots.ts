@@ -188,6 +188,8 @@ export class MemberBoots {
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
+    // Nothing is built on a pre-vote, and a process that waits sends them all the time.
+    if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "heartbeat") {
       memory.noteIndex(from, message.held ?? 0);

@@ -1,0 +1,34 @@
+import type { NodeId } from "../../raft/types.ts";
+import type { Boot } from "../../rpc/hello.ts";
+import type { BootList } from "./boot-list.ts";
+import type { BootMemory } from "./boot-memory.ts";
+import type { LifeCheckOptions } from "./life-check.ts";
+
+/** What `Admission` needs from the node around it, and what it reports to that node. */
+export interface AdmissionOptions extends LifeCheckOptions {
+  readonly boots: BootList;
+  readonly memory: BootMemory;
+  /** Whether a process of a member understands the message `ask-release`. If not, it is asked with `ask-member`. */
+  readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
+  /** Returns a node's latest boot (process start) as recorded in the replicated state. */
+  readonly replicated: (nodeId: NodeId) => Boot | undefined;
+  readonly isMember: (nodeId: NodeId) => boolean;
+  /** Closes the connections with a process. If the process still runs, it connects again, and gets a new check. */
+  readonly hangUp: (nodeId: NodeId, bootId: string) => void;
+  /**
+   * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has
+   * probably exited. Raft must forget that peer's replication progress.
+   */
+  readonly ended: (nodeId: NodeId) => void;
+  /** Called when this node has checked the data folder of a peer's new process, and begins to accept its Raft messages. */
+  readonly admitted: (nodeId: NodeId, boot: Boot) => void;
+  /** Called when this node refuses a process, because its data folder is a copy or was rolled back to an earlier state. */
+  readonly refused: (nodeId: NodeId, bootId: string, text: string) => void;
+  /**
+   * Called when the member `by` tells this process to wait. That member is still connected to an earlier process with the
+   * same node id, and ignores this process until the earlier one ends.
+   */
+  readonly waits: (by: NodeId) => void;
+  /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
+  readonly isDuplicate: (nodeId: NodeId, text: string) => void;
+}
