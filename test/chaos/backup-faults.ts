@@ -1,4 +1,6 @@
+import { renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import type { KVClient } from "../../src/client/kv-client.ts";
 import { kvraft } from "../e2e/binary.ts";
 import { Cluster } from "../e2e/cluster.ts";
 import { endAfter, runOperation } from "./chaos-client.ts";
@@ -17,6 +19,8 @@ export interface Backup {
 const saveTimeout = "6s";
 /** The time limit until a restored cluster has a leader. */
 const formMsMax = 30_000;
+/** The test watches a restored server for this time, unless the server ends earlier. */
+const watchedMs = 2_000;
 /** Statuses that other faults can cause, for example when there is no leader, or when the server was killed. */
 const excusedStatuses = [1, 3, 4, 5];
 
@@ -43,6 +47,38 @@ const saveBackup: Fault = {
 };
 
 export const backupFaults: readonly Fault[] = [saveBackup];
+
+/**
+ * Restores the last backup into the place of one member of the living cluster, as a mistaken operator would. The server must
+ * be refused, or stay outside of the cluster. Then the member gets its true folder back. Returns the number of such
+ * restores.
+ */
+export async function restoreOneMember(nodes: Nodes, client: KVClient): Promise<number> {
+  const { backup, cluster } = nodes;
+  if (backup === undefined) return 0;
+  const index = nodes.members[0]!;
+  const [folder, server] = [cluster.dataDir(index), cluster.servers[index]!];
+  await nodes.kill(index);
+  renameSync(folder, `${folder}-aside`);
+  const { code, stderr } = await kvraft(["snapshot", "restore", backup.path, server.configPath]);
+  if (code !== 0) throw new Error(`kvraft snapshot restore ended with ${code}: ${stderr}`);
+  server.start();
+  await client.put("what the restored folder does not know", "1");
+  for (const untilMs = performance.now() + watchedMs; server.isRunning && performance.now() < untilMs; )
+    if ((await cluster.status())[index]!.clusterId === client.clusterId)
+      throw new Error(
+        `Node ${index + 1} is in the cluster with a restored folder:\n${server.log.slice(-3000)}`,
+      );
+    else await Bun.sleep(100);
+  if (server.isRunning) await server.kill9();
+  else if (server.status !== 2)
+    throw new Error(`A restored server ended with ${server.status}:\n${server.log.slice(-3000)}`);
+  rmSync(folder, { recursive: true });
+  renameSync(`${folder}-aside`, folder);
+  nodes.start(index);
+  await cluster.awaitEqual(formMsMax, nodes.members);
+  return 1;
+}
 
 /**
  * Restores the last backup to a new cluster, and reads every key from it. The history gets these reads with the time of

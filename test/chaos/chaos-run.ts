@@ -400,6 +400,7 @@ class ChaosRun {
       `a full disk stopped a node ${this.#nodes.stoppedByDisk} times`,
       `${this.#nodes.setBack} folders set back in the end, and refused; ${this.#nodes.copiesBeside} copies ran beside their originals`,
       `${this.#nodes.restoredKeys} keys read from the last of ${this.#nodes.backupCount} backups, restored`,
+      `${this.#nodes.restoredMembers} restored folders kept out of the living cluster`,
       `programs: ${this.#programs.counts.done} operations on many keys, ${this.#programs.counts.past} of them at earlier revisions`,
       `watches: ${this.#watchers.revision} revisions recorded, ${watchedEvents} events compared, ${resumedWatches} resumed, ${compactedWatches} compacted`,
       this.#describeEvents(),
@@ -421,12 +422,13 @@ class ChaosRun {
   }
 
   #idle(): string[] {
-    const { stoppedByDisk, setBack, copiesBeside, restoredKeys } = this.#nodes;
+    const { stoppedByDisk, setBack, copiesBeside, restoredKeys, restoredMembers } = this.#nodes;
     const counts = {
       stoppedByDisk,
       setBack,
       copiesBeside,
       restoredKeys,
+      restoredMembers,
       ...this.#events(),
       ...this.#leases.counts,
     };

@@ -87,6 +87,8 @@ export class Nodes {
   backupCount = 0;
   backup: Backup | undefined = undefined;
   restoredKeys = 0;
+  /** The number of members whose folder was replaced by a restored one, and stayed outside of the cluster. */
+  restoredMembers = 0;
   /** The number of leaders that transferred their leadership on request. */
   handedOver = 0;
   readonly #observer: KVClient;

@@ -1,6 +1,6 @@
 import type { KVClient } from "../../src/client/kv-client.ts";
 import { until } from "../e2e/wait.ts";
-import { readRestored } from "./backup-faults.ts";
+import { readRestored, restoreOneMember } from "./backup-faults.ts";
 import { runOperation } from "./chaos-client.ts";
 import { runCopiesBeside, setFoldersBack } from "./folder-faults.ts";
 import type { Nodes } from "./nodes.ts";
@@ -29,6 +29,7 @@ export async function settle(nodes: Nodes, recorder: Recorder, ledger: VersionLe
   await cluster.awaitEqual(settleMsMax, await membersOf(nodes, client));
   nodes.setBack = await setFoldersBack(nodes, client);
   nodes.copiesBeside = await runCopiesBeside(nodes);
+  nodes.restoredMembers = await restoreOneMember(nodes, client);
   await readAll(client, recorder);
   nodes.restoredKeys = await readRestored(nodes, recorder);
   const problems = await countVersions(client, ledger);
