@@ -11,7 +11,7 @@
  *     raftGroup    = u16, 0
  *     clusterId, nodeId = id
  *     firstBatch   = u53, the number of the first batch in this segment
- *     afterBatch   = u53, the number of the batch before firstBatch; 0 if this segment replaces all older ones
+ *     afterBatch   = u53, the batch after which this segment continues the log; 0 if this segment replaces all older ones
  *     link         = u32, the headerCrc of batch afterBatch; 0 when there is none
  *     firstIndex   = u53, the index of the first entry in this segment, also when the entry is not written yet
  *     previousTerm = u53, the term of the entry before firstIndex

@@ -292,7 +292,7 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Answers a joining server that asks for this node's address for peers, which may differ from the address for clients.
+   * Tells a joining server the peer address of this node, which may differ from its client address.
    * Sends the address in the reply's `leader` field, and closes the connection. An empty address means "use this port".
    */
   #locate(connection: Connection<Context>): void {

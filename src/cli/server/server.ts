@@ -196,7 +196,7 @@ async function serveHttp(
   }
 }
 
-/** Stops the server on a signal or when stdin closes. A stop requested during startup is delayed until startup completes. */
+/** Stops the server on a signal, or with --exit-with-stdin when stdin closes. During the start, a stop waits for its end. */
 class StopRequest {
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #reload: ServerReload | undefined;

@@ -10,10 +10,11 @@ import type { ShownRow } from "./shown-row.ts";
  * such keys in one call could take seconds.
  */
 export interface Cursor {
+  /** Whether the cursor is on a key. If false, the caller may seek, but must not read the key or the value, or step. */
   readonly isValid: boolean;
   /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
-  /** The current key. While `isValid` is false, the caller may seek, but must not read a row or step to another one. */
+  /** The current key. */
   readonly key: Bytes;
   /** The sequence number of the version at the cursor. */
   readonly sequence: number;

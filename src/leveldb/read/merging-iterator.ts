@@ -21,9 +21,9 @@ export interface ShownState {
  * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
  * Call a seek method first. Call `close` at the end, to release memory and files.
  *
- * Each memtable and each run has one cursor. All cursors that have the current key stand on that key. The newest one with a
- * visible version provides the value. If none has a visible version, the key counts as deleted. The other cursors are
- * already past the key, so they must move when the iterator changes direction.
+ * Each memtable and each run has one cursor. If a memtable or a run contains the current key, its cursor is on that key.
+ * The newest of these cursors with a visible version provides the value. Without such a cursor, the key counts as deleted.
+ * A cursor whose source lacks the key is already past the key, so it must move when the iterator changes direction.
  */
 export class MergingIterator {
   readonly #view: View;

@@ -209,7 +209,7 @@ export class Admission {
    * disconnects or stops answering. If both keep running, one uses a copied data folder, and the operator must stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    // The new process may have been stopped. It must not displace the old process while it is away.
+    // A new process that is disconnected may have been stopped. So it replaces the old process only after it reconnects.
     if (!this.#options.isConnected(nodeId, applicant.start.boot.id)) return;
     if (node.admitted !== undefined && node.life?.isGone() === false) return;
     if (!this.#isHeld(nodeId, applicant)) this.#askFolder(nodeId, node, applicant);
