@@ -27,7 +27,9 @@ const foundSeeds = new Map<string, number>();
 
 async function work(queue: string[]): Promise<void> {
   for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
-    const child = Bun.spawn([process.execPath, "test/sim/canary-main.ts", name], { stderr: "pipe" });
+    // The process ends after a few seconds. The last tier of the compiler would cost it more time than it saves.
+    const env = { ...process.env, BUN_JSC_useFTLJIT: "0" };
+    const child = Bun.spawn([process.execPath, "test/sim/canary-main.ts", name], { env, stderr: "pipe" });
     const output = await new Response(child.stdout).text();
     const errors = await new Response(child.stderr).text();
     const { seeds, seed, found } = output === "" ? { seeds: 0, seed: 0, found: "" } : JSON.parse(output);
