@@ -1,5 +1,5 @@
 import type { Prng } from "../../src/env/prng.ts";
-import { type Fate, type Happening, type IncidentKind, mistakes, type Target } from "./plan.ts";
+import { type Fate, type Happening, type IncidentKind, type Mistake, mistakes, type Target } from "./plan.ts";
 
 const fates: readonly Fate[] = ["lost", "kept", "torn"];
 
@@ -92,7 +92,7 @@ export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clie
     case "transfer":
       return { kind, to: prng.chance(1, 2) ? "any" : prng.int(0, nodes - 1) };
     case "mistake":
-      return { kind, what: prng.chance(1, 4) ? "promote too early" : prng.pick(mistakes), draw: prng.u32() };
+      return { kind, what: drawMistake(prng), draw: prng.u32() };
     case "swap":
       return { kind, target, other: prng.int(0, nodes - 1), forMs: Math.min(forMs, 1000) };
     case "move":
@@ -171,4 +171,11 @@ export function drawOrder(prng: Prng, count: number): number[] {
     [places[at], places[other]] = [places[other]!, places[at]!];
   }
   return places;
+}
+
+/** Two mistakes need a spare machine, and seldom have an effect. So they are drawn more often. */
+function drawMistake(prng: Prng): Mistake {
+  if (prng.chance(1, 4)) return "promote too early";
+  const mistake = prng.pick(mistakes);
+  return mistake === "promote too early" ? "repeat" : mistake;
 }

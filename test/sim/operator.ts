@@ -207,7 +207,9 @@ export class SimOperator {
     }
   }
 
+  /** Gives the last successful command again. Few worlds have had one by then, so it makes a change first if necessary. */
   async #repeat(): Promise<void> {
+    if (this.#lastDone === undefined) await this.#promoteTooEarly();
     if (this.#lastDone === undefined || this.#isOver) return;
     this.counts.mistakes++;
     await this.#client.changeMembers(this.#lastDone);
