@@ -156,7 +156,9 @@ export class ImportJob {
     // Later batches were sent already. An earlier line must not overwrite what they have stored under the same key.
     const later = this.#inFlight.slice(1);
     await Promise.allSettled(later.map(({ stored }) => stored));
-    const newer = new Set(later.flatMap(({ isStored, puts }) => (isStored ? puts.map(({ key }) => toHex(key)) : [])));
+    const newer = new Set(
+      later.flatMap(({ isStored, puts }) => (isStored ? puts.map(({ key }) => toHex(key)) : [])),
+    );
     for (const [index, put] of batch.puts.entries()) {
       const line = batch.lines[index]!;
       this.nextLine = line;
