@@ -44,10 +44,11 @@ test("an aborted call ends at once: a read is not-done, and a write that was sen
   const calls = [
     client.put("a", "2", { signal }),
     client.delete("b", { signal }),
-    client.getStale("a", { signal }),
     client.changeMembers({ remove: ["00000000000000ff"] }, { signal }),
   ].map((call) => failureOf(call));
   await world.run(1);
+  // A stale read needs no disk, so it could be answered in that millisecond.
+  calls.splice(2, 0, failureOf(client.getStale("a", { signal })));
   aborter.abort();
   const errors = await world.wait(Promise.all(calls));
   expect(errors[0]).toMatchObject({ code: "Aborted", outcome: "unknown" });
