@@ -99,7 +99,7 @@ test("every place that makes something durable has a canary or a reason", async 
   const places: string[] = [];
   for (const file of [...new Glob("src/**/*.ts").scanSync(".")].sort()) {
     // The simulator replaces or does not use these files. test/env and test/backup test them.
-    if (/^src\/env\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables)\.ts$/.test(file))
+    if (/^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables)\.ts$/.test(file))
       continue;
     for (const line of (await Bun.file(file).text()).split("\n")) {
       const code = line.trim();
