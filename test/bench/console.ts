@@ -12,7 +12,7 @@ if (chromiumPath === null)
 const { client, urls } = await startExampleCluster();
 const browser = await launchBrowser();
 
-async function measure(name: string, hash: string, selector: string): Promise<void> {
+async function measure(name: string, url: string, selector: string): Promise<void> {
   const page = await browser.newPage();
   // The timer runs after the frame that shows the element.
   await page.addInitScript(`window.shown = new Promise(function look(done) {
@@ -21,7 +21,7 @@ async function measure(name: string, hash: string, selector: string): Promise<vo
   const times: number[] = [];
   for (let round = 0; round < Number(ROUNDS); round++) {
     await page.goto("about:blank");
-    await page.goto(urls[0] + hash);
+    await page.goto(url);
     times.push(Math.round(await page.evaluate<number>("shown")));
   }
   const median = times.toSorted((a, b) => a - b)[times.length >> 1];
@@ -70,7 +70,15 @@ async function takePictures(): Promise<void> {
 }
 
 try {
-  for (const [name, [hash, selector]] of Object.entries(consolePages)) await measure(name, hash, selector);
+  // A page with one line of text shows how much of each time is the browser's own.
+  using bare = Bun.serve({
+    hostname: "127.0.0.1",
+    port: 0,
+    fetch: () => new Response("<p>text</p>", { headers: { "Content-Type": "text/html" } }),
+  });
+  await measure("(text)", bare.url.href, "p");
+  for (const [name, [hash, selector]] of Object.entries(consolePages))
+    await measure(name, urls[0] + hash, selector);
   if (SCREENSHOTS) await takePictures();
 } finally {
   await browser.close();
