@@ -4,7 +4,7 @@ import type { BootList } from "./boot-list.ts";
 import type { BootMemory } from "./boot-memory.ts";
 import type { LifeCheckOptions } from "./life-check.ts";
 
-/** What `Admission` needs from the node around it, and what it reports to that node. */
+/** The parts of the node that `Admission` uses, and the callbacks through which it reports to the node. */
 export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;

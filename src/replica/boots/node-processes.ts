@@ -40,7 +40,7 @@ export interface Applicant {
   isToldToWait: boolean;
 }
 
-/** What this node knows about the processes that claim one node id. */
+/** The processes that claim one node id, as this node knows them. */
 export interface NodeProcesses {
   /** The only process with this node id from which this node accepts Raft messages. */
   admitted: ProcessStart | undefined;
@@ -68,7 +68,7 @@ export interface NodeProcesses {
   readonly unanswered: Map<NodeId, number>;
 }
 
-/** What this node needs to take back the boot that it has saved for a peer. */
+/** The data for taking back the boot that this node has saved for a peer. */
 export interface Undo {
   /** The boot that this node had saved for the peer before. */
   readonly savedBefore: Boot | undefined;
