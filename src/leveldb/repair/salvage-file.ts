@@ -13,7 +13,7 @@ import type { RowSink } from "../run/row-stream.ts";
 import { chainSeed, decodeFooter, metaBlocks } from "../run/table-footer.ts";
 import type { DamagedFile, LostKeys } from "./repair-report.ts";
 
-/** What a repair knows about a table file, from MANIFEST or from the file's footer. */
+/** The facts about a table file that a repair takes from MANIFEST or from the file's footer. */
 type Description = Pick<TableFile, "rows" | "blocks" | "checksum" | "smallest" | "largest">;
 
 interface Version {

@@ -27,7 +27,7 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * What this node remembers about one peer. If the peer restarts with an older state than this, its data folder is a copy or
+ * The saved facts about one peer. If the peer restarts with an older state than this, its data folder is a copy or
  * was rolled back.
  *
  * - `boot`: the latest process start of the peer from which this node has accepted Raft messages
