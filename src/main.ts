@@ -2,7 +2,10 @@
 if (Bun.isMainThread) void import("./cli/program.ts").then(({ runProgram }) => runProgram());
 else void runThread();
 
-/** Runs the store's worker, which flushes and merges files, or the thread that writes a backup for a download. */
+/**
+ * The entry point of a background thread. It runs either the store's worker, which flushes and merges files, or the code
+ * that writes a backup for a download.
+ */
 async function runThread(): Promise<void> {
   const { isWorker, serveWorker } = await import("./env/bun-workers.ts");
   if (isWorker()) {

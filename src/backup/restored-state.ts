@@ -17,8 +17,8 @@ const chunkBytesMax = 1024 * 1024;
 /** A restored cluster skips this many revisions, so that it reuses none that the old cluster used after the backup. */
 const revisionsAhead = 2 ** 32;
 /**
- * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize client sessions of
- * the old one by their earlier start time, and refuse them.
+ * A restore moves the cluster's lease clock forward by this many ms. Client sessions carry their start time on that clock.
+ * After the jump, the new cluster can recognize sessions of the old cluster by their earlier start time, and refuse them.
  */
 const clockAheadMs = bornAheadMsMax + 1;
 
@@ -67,7 +67,10 @@ function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow>
   yield* meta;
 }
 
-/** Returns a lease's row with its deadline `clockAheadMs` later, because a restore advances the lease clock by that much. */
+/**
+ * Returns the stored value of a lease with `clockAheadMs` added to its deadline. A restore advances the lease clock by the
+ * same amount, so the lease keeps its remaining time.
+ */
 function restoredLease(value: Bytes): Bytes {
   try {
     const { ttlMs, deadlineMs } = decodeLeaseTimes(value);

@@ -35,14 +35,17 @@ export interface EntryRange {
 
 /** `replay` reads the Raft log in slices of at most this many bytes. */
 const sliceBytesMax = 4 * 1024 * 1024;
-/** Opening the Raft log may create a segment file of this size. It is small, because `OverlayDisk` keeps it in memory. */
+/**
+ * The size of the segment file that opening the Raft log may create. It is small, because the file never reaches the disk:
+ * `OverlayDisk` keeps it in memory.
+ */
 const segmentBytesMax = 64 * 1024;
 
 export class StoppedNode {
   readonly clusterId: string;
   /**
-   * The log entries after the node's last known commit index, or undefined if there are none. This field does not depend on
-   * whether they are replayed (the option `withUncommitted`).
+   * The log entries after the node's last known commit index, or undefined if there are none. They are listed here even if
+   * they are not replayed (see the option `withUncommitted`).
    */
   readonly uncommitted: EntryRange | undefined;
   /** Warnings that this data folder may have lost writes or hold a wrong state. If there are any, prefer another node. */
@@ -212,8 +215,8 @@ function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
 }
 
 /**
- * Returns the number of a batch (a write to the Raft log) that is known to have been durable, or 0 if none is known. The
- * number is stored outside the log. If the log ends before that batch, log files were lost.
+ * Returns the number of a batch (one write to the Raft log) that is known to have been synced, or 0 if none is known. The
+ * server saves this number outside the log. So if the log ends before that batch, log files were lost.
  */
 function logBatchOf(disk: Disk, folder: string): number {
   try {

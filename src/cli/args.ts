@@ -270,7 +270,7 @@ function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | u
 
 /**
  * Throws a UsageError when the argument is not valid UTF-8. The runtime replaces invalid bytes, so a file name with such
- * bytes would refer to the wrong file. Keys and values are not checked, because they may be any bytes.
+ * bytes would refer to the wrong file. Do not call this for keys and values: they may be any bytes.
  */
 export function checkText(argument: string, command: Syntax | undefined): void {
   if (argument.isWellFormed()) return;

@@ -17,8 +17,9 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * Returns the arguments `args` of this process with their invalid UTF-8 bytes restored, in escaped form. The runtime lost
- * these bytes when it decoded `args`. Pass a returned argument to `bytesOfArgument` to get its original bytes.
+ * Returns this process's arguments `args` without loss of bytes. The runtime has replaced invalid UTF-8 in `args` with
+ * U+FFFD. In the result, each invalid byte is escaped instead. Pass a returned argument to `bytesOfArgument` to get its
+ * original bytes.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];
@@ -100,7 +101,7 @@ function looksLike(text: string, other: string): boolean {
   return brief(text) === brief(other);
 }
 
-/** Returns the character that begins at this byte, or undefined when the byte is invalid. */
+/** Returns the UTF-8 character that begins at the offset `at`, or undefined if no valid character begins there. */
 function characterAt(bytes: Bytes, at: number): string | undefined {
   for (let length = 1; length <= characterBytesMax && at + length <= bytes.length; length++) {
     const text = fromUtf8Strict(bytes.subarray(at, at + length));

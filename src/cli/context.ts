@@ -178,7 +178,7 @@ export interface Flag {
 
 /** The name, arguments and flags of a command: everything that `parseCommandLine` needs. */
 export interface Syntax {
-  /** One word or two, as in `member list`. */
+  /** The command's name: one word, or two as in `member list`. */
   readonly name: string;
   readonly aliases?: readonly string[];
   /** Names of this command in other tools, such as `set` for `put`. Typing one gives the error "did you mean ...?". */

@@ -79,7 +79,7 @@ export function statusWithoutOutput(status: number): number {
   return status > exitStatus.negative ? status : exitStatus.unknown;
 }
 
-/** Returns the outcome in a KVError, or undefined for every other error. */
+/** Returns the `outcome` field of a KVError, such as "refused". Returns undefined for any other error. */
 export function failedOutcomeOf(error: unknown): FailedOutcome | undefined {
   if (!(error instanceof Error) || !("outcome" in error)) return undefined;
   const { outcome } = error;

@@ -14,7 +14,7 @@ import { clientCloseGraceMs } from "./client-limits.ts";
 import type { TlsOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 
-/** Remembers the `timeout` (ms) of the configuration file from which `getClientEnds` created each connection. */
+/** For each connection that `getClientEnds` has created from a configuration file, the `timeout` of that file, in ms. */
 const configuredTimeouts = new WeakMap<ClientEnd, number>();
 
 /** Returns the configuration file's `timeout` in ms if `getClientEnds` created these connections, otherwise undefined. */

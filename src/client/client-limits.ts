@@ -29,11 +29,14 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * If an attempt times out after at most this many ms, the call's error message reports the previous failure instead. An
- * attempt just before the deadline gets so little time that even a healthy server may not answer.
+ * If an attempt had a time limit of at most this many ms and timed out, the call's error message reports the previous
+ * failure instead. Such a timeout says little: just before the call's deadline, even a healthy server may not answer in
+ * time.
  */
 export const lastMomentMs = 50;
-/** The reason that a call's error message gives if no attempt has failed yet. Otherwise it quotes the last failure. */
+/**
+ * A call's error message quotes the failure of the last attempt. If no attempt has failed yet, it quotes this text instead.
+ */
 export const noneAsked = "no server was asked";
 /**
  * After this long without a write, in ms, the client opens a new session for its next write. The servers expire an idle
@@ -68,13 +71,13 @@ export const pageBytes = 256 * 1024;
 export const keysPerRequestMax = 5000;
 export const keyBytesPerRequestMax = 1024 * 1024;
 /**
- * `deleteRange` deletes a large range in slices of at most this many keys. This is half of a transaction's limit, which
- * leaves room for keys that other programs add to the slice meanwhile.
+ * `deleteRange` deletes a large range in slices of at most this many keys, with one transaction per slice. The number is
+ * half of a transaction's key limit, because other clients may add keys to a slice before it is deleted.
  */
 export const keysPerSliceMax = 5000;
 /**
- * The longest backoff of `update` and `rename` after a conflicting write, in ms. It is short so that a client that has
- * lost several conflicts still gets enough retries before its timeout.
+ * The longest pause, in ms, before `update` or `rename` retries after a conflicting write. It is short so that a call that
+ * has already retried several times still gets enough attempts before its timeout.
  */
 export const conflictPauseMsMax = 100;
 /**

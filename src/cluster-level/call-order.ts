@@ -14,7 +14,10 @@ export class CallOrder {
     return this.#callsEnded;
   }
 
-  /** Registers a pending read of the latest data, so that later writes wait for it. Returns the same promise. */
+  /**
+   * Registers a pending read, so that later writes wait for it. Returns the same promise. For a read from a snapshot, use
+   * `other`.
+   */
   read<T>(read: Promise<T>): Promise<T> {
     this.#readsEnded = endOfBoth(this.#readsEnded, read);
     return this.other(read);

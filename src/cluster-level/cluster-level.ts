@@ -98,8 +98,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   #client!: KVClient;
 
   /**
-   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a client. A client that is passed in may be shared, and
-   * the caller must close it. Throws TypeError when `cluster` or the prefix is not valid.
+   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a `KVClient`. The caller may use that client for other work
+   * too, and must close it. Throws TypeError when `cluster` or `options.prefix` is not valid.
    */
   constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
     // Validate before `super()`: it schedules `_open`, which would run even if this constructor threw afterwards.

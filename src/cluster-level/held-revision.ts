@@ -11,8 +11,9 @@ const renewalMs = 10_000;
 const heldMsMax = 600_000;
 
 /**
- * Keeps the cluster's current revision readable for a snapshot or an iterator. The servers keep a revision that is in use,
- * so this class reads at that revision periodically. It stops on `release`, or after `heldMsMax`.
+ * Keeps the cluster's current revision readable for a snapshot or an iterator. The servers do not discard a revision that a
+ * client has read recently, so this class sends a dummy read at that revision periodically. It stops on `release`, or after
+ * `heldMsMax`.
  */
 export class HeldRevision {
   /** The cluster's revision, fetched by the constructor. Rejects with a KVError when the cluster does not answer. */

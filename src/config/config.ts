@@ -136,8 +136,8 @@ export interface Limits {
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
   /**
-   * A size limit for the entries that `logTailEntries` keeps. Log compaction may keep fewer entries, as long as the
-   * remaining ones take at least this many bytes.
+   * Limits `logTailEntries` by size. Log compaction may keep fewer than `logTailEntries` entries if those that it keeps take
+   * at least this many bytes.
    */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */

@@ -49,7 +49,10 @@ export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
-  /** The valid names of environment variables: all names that `find()` has looked up, even if the variable is not set. */
+  /**
+   * All environment variable names that `find()` has looked up, whether the variable is set or not. These names count as
+   * valid.
+   */
   readonly #known = new Set<string>();
   readonly #used = new Map<string, UsedSetting>();
 

@@ -33,7 +33,7 @@ export function readOwnPlace(
 
 /**
  * Returns the indexes of the servers whose `name` or `ip` matches `hostName`. Either side may omit the domain: db1 matches
- * db1.example.org, but db1.example.net does not.
+ * db1.example.org. But db1.example.net does not match db1.example.org.
  */
 export function placesOfHost(servers: readonly ListedServer[], hostName: string): number[] {
   const own = `${hostName.toLowerCase()}.`;

@@ -24,8 +24,11 @@ export interface Reload {
 }
 
 /**
- * Merges a reloaded configuration (`file`) into the `running` one, and reports the changes. Changes to `logLevel`, `history`
- * and `liveLimits`, or within `tls`, `peerTls` and `clusterKey`, can take effect at once. Others need a restart.
+ * Merges a reloaded configuration (`file`) into the `running` one, and reports the changes. These settings can change
+ * without a restart:
+ *
+ * - `logLevel`, `history`, and the limits listed in `liveLimits`.
+ * - `tls`, `peerTls` and `clusterKey`, except for turning them on or off.
  */
 export function reloadConfig(running: ServerConfig, file: ServerConfig): Reload {
   const changed: string[] = [];

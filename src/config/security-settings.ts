@@ -71,7 +71,10 @@ function readClusterKey(file: Mapping): string[] | undefined {
   return paths;
 }
 
-/** Returns the configuration section `name`, allowing only `keys` in it. Undefined if no file or variable sets it. */
+/**
+ * Returns the configuration section `name`, and reports any key in it that is not in `keys`. Returns undefined if neither
+ * the configuration file nor an environment variable sets the section.
+ */
 function sectionOf(
   file: Mapping,
   name: string,

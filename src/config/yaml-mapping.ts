@@ -19,8 +19,8 @@ import { suggest } from "./suggest.ts";
 export type Place = number | string;
 
 /**
- * The "line number" of a setting when there is no configuration file. Error messages then name the setting's environment
- * variable, such as KVRAFT_DATADIR.
+ * A placeholder for a setting's line number when there is no configuration file. Instead of a line, error messages then name
+ * the setting's environment variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
 
@@ -146,7 +146,7 @@ export class Mapping {
     return undefined;
   }
 
-  /** Records that the absent `key` has this default, for `kvraft config show`. */
+  /** Records the default value (`shown`) of a `key` that is not set, so that `kvraft config show` can print it. */
   recordDefault(key: string, shown: string): void {
     this.#source.given.record(this.pathOf(key), shown || null);
   }

@@ -48,7 +48,10 @@ const workerNice = 5;
 /** After each step of non-urgent work, a worker sleeps for at most this many ms. This leaves CPU time for clients. */
 const restMsMax = 50;
 
-/** How long `wait` sleeps, in ms, when a worker has posted a message but not yet incremented the shared message counter. */
+/**
+ * How long `wait` sleeps, in ms, if it has received a message that the worker has not yet added to the shared message
+ * counter. Waiting on the counter would return at once in that state, and cause a busy loop.
+ */
 const countedMs = 0.1;
 /** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */
 const collectEveryMs = 50;
@@ -121,8 +124,9 @@ class BunWorkerThread implements WorkerThread {
     while (!this.#receiveAll()) {
       const restMs = untilMs - performance.now();
       if (restMs <= 0) return;
-      // The worker first posts a message, and then increments the shared counter. If this thread received the message
-      // between these steps, a wait on the counter returns at once. Sleep briefly instead, to avoid a busy loop.
+      // The worker first posts a message, and then increments the shared counter. If this thread receives the message
+      // between these two steps, the counter differs from `#received`, and a wait on the counter returns at once. So sleep
+      // briefly in that case, to avoid a busy loop.
       const isBeingCounted = Atomics.load(this.#counters, fromWorkerPlace) !== this.#received;
       if (isBeingCounted) Atomics.wait(this.#counters, endedPlace, 0, countedMs);
       else Atomics.wait(this.#counters, fromWorkerPlace, this.#received, restMs);

@@ -57,7 +57,10 @@ const statusByCode = new Map<string, number>([
   ["ErrQuota", 507],
 ] satisfies [Status, number][]);
 
-/** Converts a KVError to an HttpError, and rethrows unexpected errors. Only status 504 means that data may have changed. */
+/**
+ * Converts a KVError to an HttpError, and rethrows unexpected errors. With status 504, the request may have changed data.
+ * With any other status, it has changed nothing.
+ */
 export function httpErrorOf(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
   if (!(error instanceof KVError)) throw error;
@@ -68,7 +71,10 @@ export function httpErrorOf(error: unknown): HttpError {
   return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision });
 }
 
-/** Returns the status under which the metrics count a failed call, or undefined if the cluster has not refused it. */
+/**
+ * Maps the error of a failed call to the refusal status that the metrics count. Returns undefined if the error is not a
+ * refusal by the cluster.
+ */
 export function refusalOf(error: unknown): Status | undefined {
   if (!(error instanceof KVError) || error.outcome === "done") return undefined;
   if (error.outcome === "unknown") return "CommitTimeout";

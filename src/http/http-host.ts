@@ -42,8 +42,8 @@ interface ServerGateway {
     done: (verdict: LoggedIn | { readonly status: string; readonly text: string }) => void,
   ): void;
   /**
-   * Counts a finished HTTP request in the metrics. `number` is the matching method of the native protocol (rpc/method.ts).
-   * `arrivedMs` is a time of the monotonic clock.
+   * Counts a finished HTTP request in the metrics. `number` is the RPC method that matches the request, for example
+   * `method.put` (rpc/method.ts). `arrivedMs` is when the request arrived, on the monotonic clock.
    */
   requestEnded(number: number, arrivedMs: number, remote: string, refusal: Status | undefined): void;
   auditRefusal(from: string, reason: string): void;

@@ -2,7 +2,7 @@
 export const headBytesMax = 256 * 1024;
 /** The maximum number of headers in a request. Browsers send about 20. */
 export const headersMax = 100;
-/** The maximum size of a JSON body, in bytes. The event loop parses a body in one step, and Raft waits meanwhile. */
+/** The maximum size of a JSON body, in bytes. Parsing a body blocks the event loop, so a large one would delay Raft. */
 export const jsonBytesMax = 256 * 1024;
 /** The maximum body size for routes that need no login, in bytes. It fits a login with the longest name and password. */
 export const publicBodyBytesMax = 16 * 1024;
@@ -44,8 +44,8 @@ export const sweepEveryMs = 1_000;
  */
 export const turnMsMax = 2;
 /**
- * The largest HTTP input, in bytes, whose parsing counts as a short task in `TurnBudget`. Typical headers fit. Short tasks
- * do not wait behind long ones.
+ * Parsing an HTTP input of up to this many bytes counts as a short task. The scheduler (`TurnBudget`) does not make short
+ * tasks wait behind long ones. Typical request headers are below this size.
  */
 export const shortStepBytesMax = 2048;
 /** Large JSON responses are encoded in pieces of about this many characters. One piece takes up to 2 ms. */
@@ -64,8 +64,8 @@ export const connectionShares = {
   backups: 0,
 };
 /**
- * The bodies of pending requests may use this fraction of `limits.clientBytes`. The fraction is low, because the server
- * copies each body a few times.
+ * The bodies of all pending requests together may use this fraction of the memory limit for clients (`limits.clientBytes`).
+ * The fraction is low, because the server copies each body a few times.
  */
 export const bodyShareMax = 1 / 4;
 /** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */

@@ -8,7 +8,10 @@ import { bodyShareMax, callMsMax, connectionShares } from "./http-limits.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 
-/** A kind of HTTP work. `connectionShares` limits how much of each kind may run at once. "nothing" has no limit. */
+/**
+ * A kind of HTTP work, such as "event streams". `connectionShares` limits how much of each kind may run at once. The kind
+ * "nothing" is for work that counts against no limit.
+ */
 export type Counted = keyof typeof connectionShares | "nothing";
 
 /** Decides whether an HTTP request may run, by checking its origin, its credentials and the concurrency limits. */
@@ -61,8 +64,8 @@ export class RequestAdmission {
   }
 
   async logIn(credential: Credential, { socket }: Exchange): Promise<LoggedIn> {
-    // Only logins with a password count against this limit. So even during a flood of them, users can log in with a token or
-    // a certificate.
+    // The number of concurrent password checks is limited. Logins with a token or a certificate do not count against that
+    // limit, so they still work during a flood of password logins.
     const release = this.reserve(credential.type === "password" ? "checks of passwords" : "nothing");
     const { promise, resolve, reject } = Promise.withResolvers<LoggedIn>();
     const timer = this.#host.env.clock.after(callMsMax, () => reject(busy("the login takes too long")));

@@ -22,7 +22,10 @@ export interface Author {
   readonly principal: number;
   /** The version of the user's password at the time of the login. A later password change makes the login invalid. */
   readonly userGeneration: number;
-  /** The revision of the permissions that the leader has used to check the command. */
+  /**
+   * The version number of the users and roles when the leader checked the command's permissions. If the number has changed
+   * by the time the command is applied, the permissions are checked again.
+   */
   readonly permissionRevision: number;
 }
 

@@ -77,7 +77,10 @@ const typeNumbers: Record<EncodedType, number> = {
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
-/** The feature level that a cluster must have reached before its log may contain each type of command. */
+/**
+ * For each type of command, the minimum feature level of the cluster. Below that level, the log must not contain such a
+ * command.
+ */
 const typeLevels: Record<EncodedType, number> = {
   test: testLevel,
   put: 1,

@@ -28,7 +28,10 @@ export function encodeKeyRecord(writer: ByteWriter, record: KeyRecord): void {
   encodeLife(writer, record);
 }
 
-/** Encodes a key's metadata, which follows its value: lease, expiry time, revisions and version count. */
+/**
+ * Encodes a key's metadata: lease, expiry time, revisions and version count. In an encoded record, these fields come after
+ * the value.
+ */
 export function encodeLife(writer: ByteWriter, record: Omit<KeyRecord, "value">): void {
   const { lease, expires } = record;
   if (lease !== undefined || expires !== undefined) {

@@ -19,7 +19,7 @@ export const leasePrefix = 0x6c;
 export const attachedPrefix = 0x61;
 /** The first byte of the keys of the expiry index: see expiry/expiry-index.ts. */
 export const expiryPrefix = 0x74;
-/** The first byte of the keys of users and roles: see users/user-rows.ts. */
+/** The first byte of the store keys under which user accounts and roles are saved: see users/user-rows.ts. */
 export const usersPrefix = 0x75;
 const userByte = 0x6b;
 const sessionByte = 0x73;

@@ -26,7 +26,8 @@ const rowOverheadBytes = 24;
 
 /**
  * Reads one page of keys from the store, and encodes it into `output`. range-read.ts describes the format.
- * Reads at `read.revision`, which the store must still have. If that is 0, reads at `revision`, the store's current one.
+ * Reads at `read.revision`, which the store must still have. If `read.revision` is 0, reads at the store's current revision,
+ * which the caller passes as `revision`.
  */
 export function writePage(
   output: ByteWriter,
@@ -83,8 +84,8 @@ class PageWriter {
   }
 
   /**
-   * Writes the rows of one page. Returns undefined if this is the last page. Otherwise returns where the next page
-   * continues: the remaining keys, or the revision if the read lists the versions of one key.
+   * Writes the rows of one page. Returns undefined if this is the last page. Otherwise returns where the next page starts:
+   * `keys` with the remaining keys or, if the read lists the versions of one key, the next `revision` to read.
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;
@@ -163,7 +164,10 @@ class PageWriter {
     return mayVisit(this.#visits++, this.#output.length - this.#start, this.#limits);
   }
 
-  /** Adds a key to the page and increments `count`. Returns false, and does nothing, if the key's row does not fit. */
+  /**
+   * Adds a key to the page and increments `count`. A read that only counts keys adds nothing to the page. Returns false, and
+   * does nothing, if the key's row does not fit.
+   */
   #found(key: Bytes, record: KeyRecord): boolean {
     const { reads } = this.#read;
     if (reads !== "count") {

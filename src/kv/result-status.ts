@@ -68,7 +68,7 @@ export const statuses = [
 
 export type Status = (typeof statuses)[number];
 
-/** True if the status is the final result of an applied command, whether that command succeeded or failed. */
+/** For each status, whether it is the final result of an applied command. That command may have succeeded or failed. */
 const decided = {
   OK: true,
   ErrNoKey: true,

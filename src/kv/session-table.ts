@@ -42,7 +42,10 @@ interface Session {
   /** The id of the user who opened the session. Commands of other users get ErrSessionEnded. */
   readonly principal: number;
   readonly bornMs: number;
-  /** The time of the session's last command, in ms on the clock that expires leases. At least `bornMs`. */
+  /**
+   * The time of the session's last command, in ms on the cluster's lease clock. Never earlier than the session's creation
+   * time, `bornMs`.
+   */
   activeMs: number;
   /** The log index of the session's last command. `load` uses it to restore the least-recently-used order of sessions. */
   activeIndex: number;
@@ -207,7 +210,7 @@ export class SessionTable {
     return changes;
   }
 
-  /** Whether `takeChanges` has a change to return. */
+  /** Whether any session has a change that is not written to the store yet. `takeChanges` returns these changes. */
   get hasChanges(): boolean {
     return this.#byChange.first !== undefined;
   }

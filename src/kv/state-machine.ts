@@ -156,7 +156,10 @@ export class StateMachine {
     return this.#findRow((row) => row.timeMs <= timeMs);
   }
 
-  /** Returns roughly when `revision` was written, in ms on the clock that expires leases. `revision` must be readable. */
+  /**
+   * Returns roughly when `revision` was written, in ms on the cluster's lease clock. `revision` must be between
+   * `compactRevision` and the current revision.
+   */
   timeOf(revision: number): number {
     return this.#state.events.timeOf(revision) ?? this.clockMs;
   }
@@ -197,12 +200,15 @@ export class StateMachine {
     return this.#state.store.get(configurationKey);
   }
 
-  /** Maps each node id to the last boot (process start) that a leader has accepted. See admitted-boots.ts. */
+  /** Maps each node id to that node's latest boot (process start) that a leader has accepted. See admitted-boots.ts. */
   get boots(): ReadonlyMap<string, BootRow> {
     return this.#state.boots;
   }
 
-  /** Increases whenever the map `boots` may have changed, so that callers know when to read the map again. */
+  /**
+   * A counter that increases whenever the map `boots` (each node's last accepted process start) may have changed. It tells
+   * callers when to read the map again.
+   */
   get bootsChanges(): number {
     return this.#state.bootsChanges;
   }
@@ -294,7 +300,7 @@ export class StateMachine {
     return this.#state.store.get(userKey(key));
   }
 
-  /** Returns the value of a key, its revisions and the number of its versions. */
+  /** Returns a key's record: its value and its metadata, such as its revisions and its version count. */
   getRecord(key: Bytes): KeyRecord | undefined {
     return this.#state.store.getRecord(userKey(key));
   }
@@ -389,8 +395,9 @@ export class StateMachine {
   }
 
   /**
-   * Skips a committed command whose sender has lost the permission, and returns ErrPermissionLost. The session still records
-   * this result. Otherwise the client's later commands would be refused as out of order.
+   * Skips a committed command whose sender no longer has permission to run it, and returns ErrPermissionLost. The result is
+   * still recorded in the client's session. Otherwise the session's sequence numbers would have a gap, and the client's
+   * later commands would be refused as out of order.
    */
   #deny(index: number, data: Bytes, { type, session, principal }: Command, clockMs: number): Result {
     const denial = plainResult("ErrPermissionLost", this.revision);
@@ -458,7 +465,7 @@ function execute(state: State, command: Exclude<Command, LongCommand>): Result {
   }
 }
 
-/** Mixes `value` into a rolling hash. Two different hashes stay different when the same value is mixed into both. */
+/** Mixes `value` into a rolling hash. If two hashes differ, they still differ after the same value is mixed into both. */
 function mix(hash: number, value: number): number {
   const folded = (value ^ Math.floor(value / 0x1_0000_0000)) >>> 0;
   return Math.imul(hash ^ folded, 0x9e37_79b1) >>> 0;

@@ -59,8 +59,8 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Returns the wall time of a command, in ms since 1970. `timeMs` is the command's timestamp on the cluster's lease clock.
- * That clock must never go back, so a timestamp older than the state's time (`clockMs`) counts as `clockMs`.
+ * Converts a command's timestamp `timeMs` from the lease clock (the cluster's own clock, by which leases expire) to wall
+ * time, in ms since 1970. The lease clock must never go back, so a `timeMs` below the state's `clockMs` counts as `clockMs`.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

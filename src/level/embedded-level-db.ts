@@ -51,8 +51,8 @@ export interface Range {
 }
 
 /**
- * The maximum size of a batch, in bytes. A batch is never split between memtables, so a huge batch could overflow the
- * address space of a nearly full memtable.
+ * The maximum size of a batch, in bytes. A whole batch goes into one memtable, which uses 32-bit addresses. If that memtable
+ * is nearly full, a huge batch could overflow them.
  */
 const batchBytesMax = 128 * 1024 * 1024;
 

@@ -20,8 +20,8 @@ export function appliedOf(store: Store): Applied {
 }
 
 /**
- * If the write-ahead log is larger than this, `open` and `close` flush its writes to table files. A smaller log is not
- * worth the time to start the worker thread, so `open` copies its writes into a new log file instead.
+ * If the write-ahead log has more bytes than this, `open` and `close` flush its writes to table files. For a smaller log,
+ * starting the worker thread for a flush would take too long. So `open` copies those writes into a new log file instead.
  */
 export const smallLogBytesMax = 256 * 1024;
 

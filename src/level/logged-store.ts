@@ -13,7 +13,7 @@ import type { WriteAheadLog } from "./write-ahead-log.ts";
  * writes and exits would add runs faster than they are merged.
  */
 const closedRunsMax = 24;
-/** A call that blocks on the background worker rechecks its progress at least this often, in ms. */
+/** While a call waits for the background worker, it checks at least this often (in ms) whether it can continue. */
 const pauseMs = 100;
 
 /**
@@ -43,7 +43,8 @@ export class LoggedStore {
       this.store.close();
       throw error;
     }
-    // Let the recovered writes be garbage collected. Otherwise the store's callbacks would keep `checked` alive.
+    // Release the recovered writes for garbage collection. The store keeps the callbacks above, and their closure would keep
+    // `checked` alive.
     checked = undefined;
     isRecovered = true;
   }

@@ -41,7 +41,10 @@ export interface Options {
 }
 
 const writeBufferBytesMin = 1024;
-/** The largest `writeBufferSize`. A log file grows to about that size, and `open` must read it into memory whole. */
+/**
+ * The maximum of the option `writeBufferSize`. A write-ahead log file grows to about `writeBufferSize` bytes, and `open`
+ * must read the whole file into memory.
+ */
 const writeBufferBytesMax = 1024 ** 3;
 
 /** The script of the worker thread: `worker.ts` when run from source, and `worker.js` in the published package. */

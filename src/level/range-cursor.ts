@@ -2,7 +2,10 @@ import { type Bytes, compareBytes, concatBytes, copyBytes } from "../lib/bytes.t
 import { type Data, keyBytesOf } from "./data.ts";
 import type { LevelDBIterator } from "./iterator.ts";
 
-/** A range as abstract-level describes it. `gte` wins over `gt`, and `lte` wins over `lt`. */
+/**
+ * A key range, given as the range options of the package abstract-level. If both `gte` and `gt` are set, `gt` is ignored. If
+ * both `lte` and `lt` are set, `lt` is ignored.
+ */
 export interface LevelRange {
   readonly gt?: Data | undefined;
   readonly gte?: Data | undefined;
@@ -19,7 +22,10 @@ export class RangeCursor {
   readonly #end: Bytes | undefined;
   readonly #isReverse: boolean;
   #state: "seeking" | "moving" | "ended" = "seeking";
-  /** The next seek target. A forward cursor starts at or after this key, and a reverse cursor starts before it. */
+  /**
+   * Where the next seek goes. A forward cursor moves to the first key at or after `#from`. A reverse cursor moves to the
+   * last key before `#from`.
+   */
   #from: Bytes | undefined;
 
   constructor({ gt, gte, lt, lte, reverse }: LevelRange, newIterator: () => LevelDBIterator) {

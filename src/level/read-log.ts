@@ -15,7 +15,8 @@ export interface LogContent {
 }
 
 /**
- * Reads all writes with sequence numbers above `after`, even if the numbers have gaps. Throws as `recordsOf` does.
+ * Reads all writes with sequence numbers above `after`, even if the numbers have gaps. Throws FORMAT for a record of an
+ * unknown format, and DecodeError for a record header with a number out of range.
  * Recovery copies the log, so after a crash a write may be in two files. The result has that write only once.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {

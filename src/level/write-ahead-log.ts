@@ -75,8 +75,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * Appends an empty record that says how far the log is synced. Recovery needs it if the last synced writes are damaged.
-   * Without the record, they could look like an append that a crash interrupted, and recovery would silently drop them.
+   * Appends a record with no payload, which only says how far the log is synced. This lets recovery report damage in the
+   * last synced writes. Without the record, that damage could look like an append that a crash interrupted, and recovery
+   * would silently drop those writes.
    */
   noteSynced(): void {
     const newest = this.#files.at(-1);

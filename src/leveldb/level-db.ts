@@ -75,12 +75,12 @@ export class LevelDB {
   #isClosed = false;
 
   /**
-   * Opens the store in `folder` and locks the folder. All content of a store that was just opened is durable.
+   * Opens the store in `folder` and locks the folder. When this call returns, everything that the store contains is durable.
    *
-   * Throws NOT_FOUND if the store does not exist and `createIfMissing` is false, EXISTS if it exists and
-   * `errorIfExists` is true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be damaged,
-   * FORMAT if a file has an unknown format or belongs to Google's LevelDB, and INVALID_ARGUMENT for a wrong option.
-   * After an error the store in the folder is unchanged.
+   * Throws NOT_FOUND if the store does not exist and `createIfMissing` is false, EXISTS if it exists and `errorIfExists` is
+   * true, LOCKED if it is already open, CORRUPTION if a file is missing or found to be damaged, FORMAT if a file has an
+   * unknown format or belongs to Google's LevelDB, and INVALID_ARGUMENT for a wrong option. After an error the store in the
+   * folder is unchanged.
    */
   static open(env: StoreEnv, folder: string, options: LevelDBOptions = {}): LevelDB {
     const settings = settingsOf(options);
@@ -139,7 +139,10 @@ export class LevelDB {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /** The last log entry of the state that `beginInstall` last installed from another store; {0, 0} if there was none. */
+  /**
+   * The index and term of the last Raft log entry that the most recently installed state includes. `beginInstall` installs
+   * such a state from another store. {0, 0} if no state was ever installed.
+   */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
@@ -160,7 +163,9 @@ export class LevelDB {
     return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= usualBytes && !this.isSealed);
   }
 
-  /** Whether `seal` may be called now: fewer than two sealed memtables wait for the worker. */
+  /**
+   * Whether `seal` may be called now. True if fewer than two sealed (immutable) memtables wait for the worker to flush them.
+   */
   get canSeal(): boolean {
     return this.#upkeep.sealed.length < sealedMax;
   }
@@ -348,7 +353,8 @@ export class LevelDB {
 
   /**
    * Blocks until all earlier writes are durable. Also stores `applied`, the last log entry that these writes include.
-   * The preconditions of `seal` apply, but `canSeal` may be false. Throws the errors of `seal` and `flushSealed`.
+   * `applied` must not be older than in the previous flush or `seal`. Do not call this between `Install.finish` and the end
+   * of that install. Unlike `seal`, it also works when `canSeal` is false. Throws the errors of `seal` and `flushSealed`.
    */
   flush(applied: Applied): void {
     this.#checkWritable();
@@ -373,7 +379,10 @@ export class LevelDB {
     this.#upkeep.finishCompactions();
   }
 
-  /** Starts `compactRange` in the background and returns at once. It leaves out the writes in the active memtable. */
+  /**
+   * Like `compactRange`, but works in the background and returns at once. It does not flush first, so the writes in the
+   * active memtable are not compacted.
+   */
   beginCompactRange(begin?: Bytes, end?: Bytes): void {
     this.#checkOpen();
     if (begin !== undefined && end !== undefined && compareBytes(begin, end) > 0) return;
@@ -385,14 +394,18 @@ export class LevelDB {
     return this.#upkeep.isCompacting;
   }
 
-  /** Blocks the thread until the worker reports progress, for at most `ms`. Throws the error of a failed worker. */
+  /**
+   * Blocks the calling thread until the background worker reports progress, for at most `ms`. If the worker has failed,
+   * throws its error.
+   */
   pause(ms: number): void {
     this.#upkeep.pause(ms);
   }
 
   /**
-   * Starts reading the flushed state in chunks, so that another store can install it. Call `close` on the scan to release
-   * its files. The scan includes temporary rows (`LevelDBOptions.dropped`) only with the option `withHistory`.
+   * Starts reading the store's flushed data in chunks, to copy it to another store. Call `close` on the scan to release its
+   * files. Temporary rows (those with the key prefix `LevelDBOptions.dropped`) are included only if `options.withHistory` is
+   * set.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();
@@ -423,8 +436,8 @@ export class LevelDB {
   }
 
   /**
-   * Tells the store whether the write load is low. Under low load, the worker merges more eagerly to reclaim disk space.
-   * The store also frees most memory of flushed memtables.
+   * Tells the store whether the write load is low (`isResting`). Under low load, the worker merges more eagerly to reclaim
+   * disk space. The store also frees most of the memory that it has kept from flushed memtables for reuse.
    */
   rest(isResting: boolean): void {
     this.#checkOpen();
@@ -572,7 +585,10 @@ export class LevelDB {
     this.#memtable.beginWrite();
   }
 
-  /** With `autoFlush`, runs after each write. Starts to flush a full memtable. Pauses the writer if the worker is behind. */
+  /**
+   * Runs after each write if `autoFlush` is set. Starts a flush if the memtable is full. Blocks the caller for a while if
+   * the background worker is behind.
+   */
   #endWrite(): void {
     if (this.isFull) {
       if (!this.canSeal) this.#stalls++;

@@ -58,11 +58,14 @@ export interface TableFile {
   readonly smallest: Bytes;
   readonly largest: Bytes;
   /**
-   * How much of this file becomes garbage as `historyFloor` rises. A merge can free about `bytes` bytes for each item whose
-   * `floor` is at or below `historyFloor`.
+   * How many bytes of this file become garbage as `historyFloor` (the oldest readable sequence number) rises. Each item
+   * says: once `historyFloor` reaches `floor`, a merge can free about `bytes` more bytes.
    */
   readonly aging: readonly AgingBytes[];
-  /** Present if the file has packed blocks (run/packed-block.ts), which version 0.3.0 cannot read. */
+  /**
+   * True if the file has compressed blocks (run/packed-block.ts), and otherwise absent. kvraft 0.3.0 cannot read such
+   * blocks.
+   */
   readonly isPacked?: true;
 }
 
@@ -107,8 +110,8 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last Raft log entry of the state that was last installed from another store; {0, 0} if none was installed. The Raft
-   * log need not contain the entries up to this one.
+   * The last Raft log entry that the most recently installed snapshot includes; {0, 0} if no snapshot was installed. The
+   * Raft log need not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */

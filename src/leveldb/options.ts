@@ -37,8 +37,9 @@ export interface LevelDBOptions {
    */
   readonly memtableBytesMax?: number | undefined;
   /**
-   * The memtable's size limit while the store is small, in bytes. A low limit saves memory. It rises to `memtableBytesMax`
-   * as the store grows. During a flush, the limit is always `memtableBytesMax`. Default: `memtableBytesMax`.
+   * The memtable's size limit while the store is small, in bytes. A low limit saves memory. As the store grows, the limit
+   * rises to `memtableBytesMax`. While an older memtable is being flushed, the limit is always `memtableBytesMax`. Default:
+   * `memtableBytesMax`.
    */
   readonly memtableBytesMin?: number | undefined;
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
@@ -106,7 +107,10 @@ export interface ReadOptions {
 }
 
 export interface IteratorOptions extends ReadOptions {
-  /** Limits the iterator to this key range, which saves block reads. Ignored if `sequence` selects a past state. */
+  /**
+   * Limits the iterator to this key range, which saves block reads. If `sequence` selects a past state, this option is
+   * ignored: the iterator then covers the range for which the store keeps old versions (`Retention.versioned`).
+   */
   readonly range?: VersionedRange;
   /**
    * Whether the iterator also stops at deleted keys whose tombstones still exist. This bounds the time of one `next()`,

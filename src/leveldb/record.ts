@@ -68,7 +68,10 @@ export interface Life {
   readonly isComplete: boolean;
 }
 
-/** A `Life` whose fields can be changed. A scan reuses one such object to avoid allocations. */
+/**
+ * A key's creation sequence number and version count (`Life`), with writable fields. A scan reuses one such object to avoid
+ * allocations.
+ */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
 const recordFormat = 1;
@@ -294,7 +297,8 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 }
 
 /**
- * Combines the metadata that a newer and an older memtable or run have for the same key:
+ * Combines the metadata of one key (its creation sequence number `created`, and its `count` of puts) from a newer and an
+ * older memtable or run:
  *
  * - If `newer` already counts all puts (`isComplete`), returns `newer`.
  * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.

@@ -19,7 +19,10 @@ export interface DroppedRows {
 }
 
 export interface Retention {
-  /** The store keeps old versions of these keys. A read can use any sequence number from the store's `historyFloor` on. */
+  /**
+   * The range of keys whose old versions the store keeps. These keys can be read at any sequence number from the store's
+   * `historyFloor` on.
+   */
   readonly versioned?: VersionedRange | undefined;
   readonly dropped?: DroppedRows | undefined;
 }

@@ -345,8 +345,8 @@ export function readU32(bytes: Bytes, offset: number): number {
 }
 
 /**
- * Returns the number in the 8 bytes at `offset`. These 8 bytes must lie inside `bytes`. Throws DecodeError when the
- * number is larger than 2^53 - 1.
+ * Decodes the little-endian unsigned integer in the 8 bytes at `offset`. These 8 bytes must lie inside `bytes`. Throws
+ * DecodeError when the number is larger than 2^53 - 1.
  */
 export function readU53(bytes: Bytes, offset: number): number {
   const high = readU32(bytes, offset + 4);

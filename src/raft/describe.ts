@@ -38,7 +38,8 @@ export function describeId(id: EntryId): string {
 }
 
 /**
- * Describes an entry in one line: `5/2 command "x"`. For data that is long or not plain text it shows only the length.
+ * Describes an entry in one line, such as `5/2 command "x"` for index 5 and term 2. If the data is long or is not plain
+ * text, shows only its length.
  */
 export function describeEntry(entry: Entry): string {
   const head = `${describeId(entry)} ${entry.kind}`;

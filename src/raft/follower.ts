@@ -16,7 +16,10 @@ type Answer = Pick<AppendEntriesReply, "accepted" | "index" | "hint">;
 export class Follower {
   readonly #log: RaftLog;
   readonly #onAppended: (entries: readonly Entry[]) => void;
-  /** The last log index accepted from a leader, and that leader's term. The entries may not be on disk yet. */
+  /**
+   * How far this node has accepted a leader's entries; they may not be on disk yet. `index` is the highest accepted index.
+   * `term` is the term of that leader, which may differ from the term of the entry.
+   */
   #accepted: EntryId = { term: 0, index: 0 };
 
   /**
@@ -62,8 +65,8 @@ export class Follower {
    * node needs the snapshot.
    */
   installSnapshot({ start, term }: InstallSnapshot): Answer | undefined {
-    // The leader has removed the entries up to `start` from its log. It removes only committed entries, so this node may
-    // commit them if its own log has `start`.
+    // `start` is committed, because the leader compacts only committed entries. So if this node's log contains `start`, it
+    // can commit up to there.
     if (this.#log.has(start)) this.#log.commitTo(start.index);
     const index = this.#log.commit;
     return index < start.index ? undefined : acceptance(index, term);

@@ -55,7 +55,10 @@ export class Leader {
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
 
-  /** Call before the new term's no-op entry is appended. The constructor takes the next log index as the term's first. */
+  /**
+   * Create the Leader before appending the new term's no-op entry, because the constructor records `log.lastIndex + 1` as
+   * the index of the term's first entry.
+   */
   constructor(options: LeaderOptions) {
     this.#options = options;
     this.#firstIndex = options.log.lastIndex + 1;
@@ -230,8 +233,9 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Never send a `commit` above `match`. A follower with a shorter log would think that its disk has lost entries.
-    // Send 0 until an entry of this term is committed. Only then is it certain that a quorum shares this leader's log.
+    // Limit `commit` to `match`. If `commit` were beyond the end of the follower's log, the follower would conclude that its
+    // disk has lost entries. Send 0 until an entry of this term is committed. Only then is it certain that a quorum shares
+    // this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;
@@ -317,8 +321,8 @@ export class Leader {
     if (!this.#reads.hasWaiting || this.#reads.isUnderWay) return;
     this.#reads.begin(this.#options.log.commit);
     for (const [to, progress] of this.#progress) {
-      // Also send a heartbeat to each follower whose commit index is outdated. A follower can serve linearizable reads only
-      // after it has applied the committed entries.
+      // Send the heartbeat to the followers that were chosen to confirm reads, and also to those with an outdated commit
+      // index. A follower needs the new commit index to apply entries, and only then can it serve linearizable reads.
       const hasOldCommit = progress.sentCommit < Math.min(progress.match, this.#options.log.commit);
       if (progress.isAskedForReads || hasOldCommit) this.#sendHeartbeat(to, progress);
     }

@@ -16,9 +16,15 @@ export interface Receiver {
   readonly isLeader: boolean;
   readonly leader: NodeId | undefined;
   readonly log: RaftLog;
-  /** The last index that this node has accepted from the leader of `term`. 0 if it has accepted nothing. */
+  /**
+   * The highest log index that this node has accepted from the leader of `term`. 0 if it has accepted nothing from that
+   * leader.
+   */
   readonly acceptedIndex: Index;
-  /** The number of this leader's latest heartbeat round for reads (`Heartbeat.context`). 0 if this node does not lead. */
+  /**
+   * The number of the latest heartbeat round (`Heartbeat.context`) that this node has started to confirm its leadership for
+   * reads. 0 if this node is not the leader.
+   */
   readonly readContext: number;
 }
 

@@ -38,8 +38,9 @@ export class Progress {
   sentContext = 0;
   sentCommit: Index = 0;
   /**
-   * Whether the leader sends this follower the next extra heartbeat that confirms reads. To save messages, only the fastest
-   * followers of the last heartbeat round have this flag. Each periodic heartbeat sets the flag for all followers.
+   * Whether this follower gets the next extra heartbeat that the leader sends to confirm reads (ReadIndex). To save
+   * messages, only the followers that formed the quorum of the last such round have this flag. Each periodic heartbeat sets
+   * the flag for all followers again.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */

@@ -26,7 +26,7 @@ export class RaftLog {
    * The field becomes undefined again when the log on disk has been reset, too.
    */
   #start: EntryId | undefined;
-  /** True while the disk write that discards the old log after a snapshot install is in flight. */
+  /** True while a disk write that discards the old log is in flight. Such a write follows the installation of a snapshot. */
   #isStarting = false;
 
   /**
@@ -183,8 +183,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the last entry of a snapshot that has replaced the log, once for each such snapshot. All other calls return
-   * undefined. The caller must pass the entry as `start` of the next write, which resets the log on disk, too.
+   * Call before each log write. If a snapshot has replaced the log, the next call returns the snapshot's last entry. All
+   * other calls return undefined. Pass the entry as `start` of the write, so that the log on disk is reset, too.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;
@@ -211,8 +211,8 @@ export class RaftLog {
       if (entry.index !== this.#durable + 1 || !this.has(entry)) break;
       this.#durable = entry.index;
     }
-    // Drop durable entries from memory. Keep the entries that wait for the next write, because the disk may still have
-    // outdated entries at the same indexes.
+    // Drop durable entries from memory; later reads get them from the disk. Keep all entries from `#unwritten` on, because
+    // the disk may still have outdated entries at their indexes.
     const kept = Math.min(this.#durable + 1, this.#unwritten);
     if (kept > this.#offset) {
       this.#front.splice(0, kept - this.#offset);

@@ -76,7 +76,8 @@ export class Raft {
     this.#log = new RaftLog(options.log, options.hardState.commit, options.applied);
     this.#stalls = new Stalls(options, this.#log, this.#write);
     this.#follower = new Follower(this.#log, (entries) => this.#adoptConfigurations(entries));
-    // After a crash during a snapshot install, the stored term may be below the snapshot's term. Raise it to that term.
+    // A crash during a snapshot install can leave the stored current term below the snapshot's term, so raise it. The log is
+    // then empty, and `last` is the snapshot's last entry.
     if (this.#log.isEmpty) this.#reachTerm(this.#log.last.term);
     assert(this.#log.last.term <= this.#term, "the log holds no entry of a later term");
     for (const index of options.log.configurations)
@@ -102,7 +103,10 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
+  /**
+   * Call after the process was suspended for `ticks` ticks. If this node leads, it steps down when the pause was long enough
+   * for the others to elect a new leader.
+   */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
@@ -111,7 +115,8 @@ export class Raft {
 
   /**
    * Handles a message from another node. For an invalid message, returns an error text and changes nothing.
-   * Unknown senders get replies too, because they may be new members (thesis 4.1), but they never count toward a quorum.
+   * A sender that is not in the configuration gets a reply too, because it may be a new member (thesis 4.1). Such a sender
+   * never counts toward a quorum.
    */
   step(message: Message): string | undefined {
     if (message.to !== this.#options.id || message.from === message.to) return undefined;
@@ -420,7 +425,8 @@ export class Raft {
       }
     }
     if (message.kind === "request-vote-reply" && message.preVote && message.granted) {
-      // Count a granted pre-vote, but do not adopt the reply's term, which belongs to an election that has not begun yet.
+      // A granted pre-vote carries the term of an election that has not begun yet. So count the vote, but do not adopt its
+      // term.
       if (this.#role === "pre-candidate" && message.term === this.#term + 1)
         this.#countVote(message.from, true, true);
       return false;
@@ -487,7 +493,8 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // The sender has no leader either, and its log is behind ours. It would vote for us, so retry our pre-vote now.
+    // The sender has no leader either, and we refused it only because its log is behind ours. So it would vote for us. Start
+    // a new pre-vote now, instead of waiting for the election timeout.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 
@@ -504,7 +511,8 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // Ignore granted pre-votes of old campaigns. Those of the current campaign have a higher term, and go to `#adoptTerm`.
+    // A granted pre-vote that arrives here belongs to an earlier campaign, so ignore it. One for the current campaign has a
+    // higher term than this node, so `#adoptTerm` has handled it.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;

@@ -140,8 +140,8 @@ export interface Heartbeat extends Envelope {
    */
   timeMs?: number | undefined;
   /**
-   * The last committed index that is durable on the leader's own disk. The other members remember it, to detect later
-   * whether the leader's disk has lost entries.
+   * The highest index that is both committed and durable on the leader's own disk. The other members remember this index, so
+   * that they can detect later whether the leader's disk has lost entries.
    */
   readonly held?: Index;
 }
@@ -219,7 +219,7 @@ export interface ReadState {
  * implementation keeps only a bounded part of the log in memory.
  */
 export interface LogView {
-  /** The index of the first entry that is kept, or lastIndex + 1 if there is none. */
+  /** The index of the oldest entry that is still in the log, or lastIndex + 1 if the log is empty. */
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   /**

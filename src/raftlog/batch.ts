@@ -92,8 +92,8 @@ export function sealBatch(
 }
 
 /**
- * Returns the batch header at offset `at`, or undefined when these bytes are not a valid header. `seed` is the result
- * of `batchSeed` for the owner of the log.
+ * Returns the batch header at offset `at`, or undefined when these bytes are not a valid header. `seed` is the initial value
+ * for the checksum, which `batchSeed` computes from the cluster id and the node id.
  */
 export function readBatchHeader(bytes: Bytes, at: number, seed: number): BatchHeader | undefined {
   if (at + batchHeaderBytes > bytes.length) return undefined;

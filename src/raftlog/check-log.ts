@@ -188,8 +188,9 @@ class Check {
       (error) => {
         const hasBegun = current.map.segments.includes(segment);
         current = new LogScan(this.#disk, this.#seed);
-        // If the scan failed before the first batch, the segment's header contradicts the earlier segments. The batches may
-        // still be valid, so check them with a new `LogScan`, which knows no earlier segments.
+        // If the scan failed before it reached this segment's first batch (`!hasBegun`), the segment's header contradicts
+        // the earlier segments. Its batches may still be valid, so check the segment again with the new `LogScan`, which
+        // knows no earlier segments.
         if (!hasBegun) current = this.#segment(current, segment, next);
         else if (error instanceof LogError) {
           const numberMin =

@@ -51,7 +51,10 @@ export interface LogOptions {
 export interface StoredPart {
   /** The last log entry whose changes the store has synced to disk. */
   readonly applied: EntryId;
-  /** How many of the newest entries to keep for lagging followers, capped by `tailBytes`. See `Keep`. */
+  /**
+   * How many of the newest entries to keep for lagging followers. Fewer are kept if they take more than `tailBytes`. See
+   * `Keep`.
+   */
   readonly tailEntries: number;
   readonly tailBytes: number;
 }

@@ -56,7 +56,7 @@ export class LogWriter {
   readonly #failed: (error: Error) => void;
   /**
    * `#number` is the number of the latest batch, which may not be durable yet. `#link` is the checksum of that batch's
-   * header. The next batch normally repeats this checksum, which chains the batches together.
+   * header. The next batch normally stores this checksum, so that the batches form a chain.
    */
   #number = 0;
   #link = 0;

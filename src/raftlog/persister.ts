@@ -39,7 +39,10 @@ type Done = (error?: Error) => void;
 /** A `saveRaftState` call in progress. It may need several batches, and syncs each batch before it writes the next. */
 interface Save extends SavedState {
   readonly done: Done;
-  /** The batches that are already synced. Each is at `place` on disk, and ends just before `entries[entriesEnd]`. */
+  /**
+   * The batches that are already synced. `place` is a batch's position on disk. `entriesEnd` is the index in `entries` after
+   * the batch's last entry.
+   */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
   written: number;
@@ -303,8 +306,8 @@ export class Persister implements LogView {
     const replaced = this.#showBatch(this.#writer.begin(start, last.number, last.afterBatch, last.link));
     const records = new RecordReader(payload);
     while (records.next()) this.#map.append(records);
-    // The last batch is now in a new segment. If its old segment has no other batch, delete that file. Otherwise each
-    // restart of an idle node would leave one more file.
+    // The last batch now has a copy in the new segment. If the old segment held only that batch, delete its file. Without
+    // this deletion, each restart of an idle node would leave one more file.
     this.#remove(replaced);
   }
 
@@ -317,8 +320,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Returns whether `compact` may drop the oldest segment. If an unfinished `save` is overwriting entries of that segment,
-   * the segment must stay. Otherwise the new entries would lie before the start of the log.
+   * Returns whether `compact` may drop the oldest segment. The segment must stay while an unfinished `save` overwrites some
+   * of its entries. Dropping it would move the start of the log past the first entry that is being saved.
    */
   #mayCompact(keep: Keep): boolean {
     if (this.#failure !== undefined) return false;
@@ -437,8 +440,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Records in memory where a synced batch is on disk. The caller must then add the batch's entries to `#map`. Returns the
-   * segments that the batch has replaced. The caller must delete them.
+   * Updates the in-memory index of the log with the disk position of a synced batch. Returns the segments that the batch has
+   * replaced. The caller must then add the batch's entries to `#map`, and delete the returned segments.
    */
   #showBatch({ segment, begins, offset, limit }: BatchPlace): StoredSegment[] {
     this.#lastBatch = this.#writer.lastBatch;

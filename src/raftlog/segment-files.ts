@@ -65,8 +65,9 @@ export class SegmentFiles {
   /**
    * Deletes segment files and syncs the folder.
    *
-   * After a crash during the call, any of the files may remain. That could leave a gap in the log, so compaction must pass
-   * one file per call, oldest first. Replaced segments are no longer part of the log, and may be passed together.
+   * After a crash during the call, any of the files may remain. If an older segment remains and a newer one is gone, the log
+   * has a gap. So compaction must pass one file per call, oldest first. Segments that a new segment has replaced are no
+   * longer part of the log, and may be passed together.
    */
   remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
     for (const path of paths) {

@@ -56,7 +56,10 @@ export interface SegmentHeader {
   readonly link: number;
   readonly firstIndex: Index;
   readonly previousTerm: Term;
-  /** The term, vote and commit index when this segment began. Repeated here to survive the deletion of older segments. */
+  /**
+   * The term, vote and commit index when this segment began. Each segment repeats them, so that they are not lost when older
+   * segments are deleted.
+   */
   readonly hardState: HardState;
 }
 

@@ -9,10 +9,10 @@ import { type SegmentHeader, segmentHeaderBytes } from "./segment.ts";
 const markSpacingBytes = 128 * 1024;
 
 /**
- * The in-memory metadata of one segment file. It takes a few hundred bytes of memory, and 16 bytes more for each 128 KiB of
- * the segment.
+ * The in-memory metadata of one segment file. This object takes a few hundred bytes, plus 16 bytes for each 128 KiB of the
+ * file.
  *
- * Invariant: the segment contains the entries of [from, to), in ascending order. `from <= to`.
+ * Invariant: the segment contains the entries with the log indexes [from, to), in ascending order. `from <= to`.
  */
 export class StoredSegment {
   readonly path: string;

@@ -19,7 +19,7 @@ export class TermTable {
     this.#terms = [previousTerm];
   }
 
-  /** The number of distinct terms in the table. The entry just before the log's first entry counts, too. */
+  /** The number of distinct terms in the table, including the term of the entry just before the log's first entry. */
   get size(): number {
     return this.#starts.length;
   }
@@ -40,7 +40,7 @@ export class TermTable {
     }
   }
 
-  /** Forgets the terms of all entries with an index below `firstIndex` - 1. */
+  /** Forgets the terms of the entries before `firstIndex`, except the term of the entry at `firstIndex - 1`. */
   forgetBefore(firstIndex: Index): void {
     const previousTerm = this.term(firstIndex - 1);
     const following = this.#starts.findIndex((start) => start >= firstIndex);

@@ -12,13 +12,16 @@ import type { Message, NodeId, Term } from "../raft/types.ts";
 import { medianOffset } from "./median-offset.ts";
 
 /**
- * The interval, in ms, at which an idle leader writes the time to the Raft log. If all nodes restart, the clock that expires
- * leases jumps back to the last time in the log. Regular writes keep this jump small.
+ * The interval, in ms, at which an idle leader writes the time to the Raft log. If all nodes restart, the clock by which
+ * leases expire jumps back to the last time in the log. Writing the time periodically keeps this jump small.
  */
 const clockEntryEveryMs = 60_000;
-/** Replaces `clockEntryEveryMs` while leases exist. A restart of all nodes then extends a lease by at most this many ms. */
+/**
+ * The shorter interval, in ms, that is used instead of `clockEntryEveryMs` while leases exist. If all nodes restart, the
+ * lease clock jumps back by at most this many ms, which extends each lease by as much.
+ */
 const leasedClockEntryEveryMs = 5_000;
-/** Milliseconds between two checks whether the wall time of the cluster agrees with the wall clocks of the voters. */
+/** How often to check whether the cluster's wall time agrees with the voters' wall clocks, in ms. */
 const wallCheckEveryMs = 1_000;
 /**
  * The leader corrects the cluster's wall time when it differs by this many ms or more from the median of the voters' wall
@@ -79,12 +82,14 @@ export class ClusterTime {
    */
   #leaseMs = 0;
   #atMs = 0;
-  /** The lease clock runs at least until this monotonic time, in ms. Caches the result of `#stopsAtMs`. */
+  /**
+   * The clock by which leases expire will not pause before this monotonic time, in ms. Caches the result of `#stopsAtMs`.
+   */
   #runsUntilMs = 0;
   /**
-   * When this leader last made progress (monotonic clock, in ms). Progress means that it applied entries, or had none to
-   * apply. After `electionMs` without progress, the clock by which leases expire pauses.
-   * `#applied` is the applied index at the last `check`.
+   * `#progressAtMs` is when this leader last applied entries, or had none to apply (monotonic clock, in ms). If that is more
+   * than `electionMs` ago, the clock by which leases expire pauses. `#applied` is the applied index at the last `check`, so
+   * that the next `check` can detect progress.
    */
   #progressAtMs = 0;
   #applied = 0;
@@ -98,14 +103,14 @@ export class ClusterTime {
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * True if the cluster's clock has paused, for example during an election, and may now be behind the real time.
-   * The leader must then correct it with a `clock` command, before it proposes any other command.
+   * True if the cluster's wall time may be behind the real time, because it has paused, for example during an election. The
+   * leader must then propose a `clock` command, which corrects the wall time's offset, before any other command.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
-  /** The time that this leader wrote into its last command, or 0 if none. In ms, on the clock that expires leases. */
+  /** The timestamp that this leader put into its last command, or 0 if none. In ms, on the clock by which leases expire. */
   #stampedMs = 0;
   /** The voters that have replied to this node in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
@@ -116,7 +121,8 @@ export class ClusterTime {
   }
 
   /**
-   * An estimate of the current time on the cluster's clock that expires leases, in ms. This is the time that clients get.
+   * An estimate of the current time on the lease clock, in ms. Leases expire by this clock. The server reports this estimate
+   * to clients.
    */
   get leaseMs(): number {
     const nowMs = this.#options.clock.monotonicMs();
@@ -139,8 +145,8 @@ export class ClusterTime {
   }
 
   /**
-   * Whether `timeMs` is more than `byMs` in the future, on the clock that expires leases. The first comparison is only a
-   * shortcut: it usually avoids reading the clock.
+   * Whether `timeMs` is more than `byMs` in the future, on the clock by which leases expire. The comparison with
+   * `#stampedMs`, the time in this leader's last command, is only a fast path: it usually avoids reading the clock.
    */
   isAhead(timeMs: number, byMs: number): boolean {
     return timeMs > this.#stampedMs + byMs && timeMs > this.leaseMs + byMs;
@@ -232,10 +238,11 @@ export class ClusterTime {
   }
 
   /**
-   * Called several times a second. A leader records whether it still applies entries. It also proposes a `clock` command,
-   * which puts the current time into the Raft log, in these cases:
+   * Called several times a second. On a leader, it records whether applying entries makes progress, because the lease clock
+   * (the clock by which leases expire) stops without progress. It also proposes a `clock` command, which puts the current
+   * time into the Raft log, in these cases:
    *
-   * - The leader is new, or the clock by which leases expire was paused.
+   * - The leader is new, or the lease clock was paused.
    * - No entry has carried the time for a long while.
    * - The cluster's wall time differs too much from the voters' clocks.
    */
@@ -246,8 +253,9 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
-    // The cluster's wall time is the lease clock plus an offset. While the lease clock is paused, any new offset is soon
-    // wrong again. So do not correct the offset now, or every call would add a `clock` command to the log.
+    // Do not correct the wall time while the lease clock is paused. The cluster's wall time is the lease clock plus an
+    // offset, so it stands still too. A new offset would soon be wrong again, and every call would add another `clock`
+    // command to the log.
     if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
@@ -257,8 +265,9 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the time for the next heartbeat, in ms on the clock that expires leases. A new leader repeats the last known
-   * time until it serves requests, because clients cannot renew leases before that.
+   * Returns the time to send in the next heartbeat, in ms on the clock that expires leases. That clock stands still until a
+   * new leader is ready to serve requests, because clients cannot renew their leases before then. Meanwhile, this method
+   * returns the last known time.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -279,8 +288,9 @@ export class ClusterTime {
   }
 
   /**
-   * Updates the cluster's lease clock to the monotonic time `nowMs`. Only a leader that serves requests runs this clock. In
-   * a new term, the leader starts the clock from the last time that it knows.
+   * Brings the cluster's lease clock (the clock by which leases expire) up to date. `nowMs` is the current monotonic time.
+   * Only a leader that serves requests advances the lease clock. In a new term, it continues from the last value that it
+   * knows.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -321,8 +331,8 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // This reply may end a period without a quorum, and leases must not age during such a period. So update the lease
-    // clock before recording the reply. Afterwards, the reply times would no longer show the gap.
+    // Update the lease clock before recording this reply. The clock must stand still while the leader has no quorum, and
+    // `#follow` detects such a period from the times of the last replies. Recording this reply first could hide the period.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -349,8 +359,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock, as the median over all voters.
-   * Until a quorum has reported its clocks, returns the value that is already in use.
+   * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock (by which leases expire), as the
+   * median over all voters. Until a quorum has reported its clocks, returns the current offset, `#offsetMs`.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

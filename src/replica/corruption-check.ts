@@ -64,7 +64,8 @@ export class CorruptionCheck {
   heard(from: NodeId, reader: ByteReader): void {
     const [index, hash] = [reader.varint(), reader.u32()];
     reader.end();
-    // Only the state hashes of voters are compared. Do not store others: they could push voters' hashes out of `#hashes`.
+    // Ignore the hash of a node that is not a voter. It would never be compared, and storing it could evict voters' hashes
+    // from `#hashes`.
     if (!isVoter(this.#options.configuration(), from)) return;
     this.#note(index, from, hash);
     this.#compare(index);

@@ -91,7 +91,8 @@ export class DriverMeter {
   }
 
   /**
-   * Called before the driver applies entries. For each newly committed write to the log, records how long the commit took.
+   * Called before the driver applies entries. On a leader, records the commit latency of each log write whose entries have
+   * been committed since the last call.
    */
   applyBegins(): void {
     this.turns++;

@@ -27,7 +27,7 @@ export interface DriverOwner {
   send(message: Message): boolean;
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /** Called when this node has applied enough of the log to answer the reads that wait on `readIndex(context)`. */
+  /** Called when the reads of `readIndex(context)` may be answered, because the log is applied up to their read index. */
   readable(context: number): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
@@ -82,8 +82,8 @@ const applyTurnMs = 4;
  */
 const saveSliceSessions = 512;
 /**
- * The most bytes of entries that the driver applies in one step while it saves client sessions for a memtable flush. Applied
- * entries change more sessions, so without this limit the saving might never finish.
+ * The most bytes of log entries that the driver applies in one step while a memtable flush waits for the changed client
+ * sessions to be saved. Each applied entry may change another session, so without this limit the saving might never finish.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -145,13 +145,17 @@ export class Driver {
   #isSealAsked = false;
   /** The total size in bytes of the entries that were applied to the current memtable. */
   #unsealedBytes = 0;
-  /** Bytes of entries that were applied since the last tick of the driver's timer. */
+  /**
+   * Bytes of entries that were applied since the last tick of the driver's timer. Used to limit the bytes per tick while the
+   * store signals backpressure.
+   */
   #pressedBytes = 0;
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * These two fields detect a stalled store. `#hasWaited` is true if the store has delayed committed entries since the last
-   * tick. `#workerSlices` is the store's count of background work steps at that tick. A delay without a new step is a stall.
+   * These two fields detect a stalled store. `#hasWaited` is true if committed entries had to wait for the store since the
+   * last tick. `#workerSlices` is how many work steps the store's worker had finished at that tick. The store is stalled if
+   * entries had to wait and this number has not grown.
    */
   #hasWaited = false;
   #workerSlices = 0;
@@ -211,8 +215,9 @@ export class Driver {
   }
 
   /**
-   * Proposes a membership change. `data` is the encoded new configuration. Only an accepted change wakes the driver.
-   * Otherwise a refusal would wake the driver, the caller would retry, and the two would loop for ever.
+   * Proposes a membership change. `data` is the encoded new configuration. Wakes the driver only if Raft accepts the change.
+   * A caller may retry a refused change each time the driver runs, so waking the driver after a refusal would cause a busy
+   * loop.
    */
   changeConfiguration(data: Bytes): ChangeResult {
     const result = this.#raft.changeConfiguration(data);
@@ -340,8 +345,9 @@ export class Driver {
   };
 
   /**
-   * Runs one Raft tick, even if several are overdue. After a pause of this process, a heartbeat may wait unread in a socket.
-   * So a very late tick lets the event loop read the sockets first. Otherwise it could start a needless election.
+   * Runs one Raft tick, even if several are overdue. If the timer is very late, lets the event loop read the sockets before
+   * the tick. This process may have been suspended, and a heartbeat may wait unread in a socket. Ticking first could start a
+   * needless election.
    */
   #onTimer(): void {
     if (this.#isStopped) return;
@@ -376,7 +382,8 @@ export class Driver {
    * the driver had to wait for the store, and the store's background work made no progress.
    */
   #checkStore(): void {
-    // The driver notices a stalled store only when it tries to apply entries. Return if it has not tried in this tick.
+    // The driver notices a stalled store only when it tries to apply entries. If it has not tried since the last tick, it
+    // has nothing to report.
     if (!this.#hasDrained) return;
     this.#hasDrained = false;
     const { store, tickMs } = this.#options;
@@ -413,8 +420,9 @@ export class Driver {
   }
 
   /**
-   * Starts a memtable flush. Changes to client sessions are held outside the store, but the flush must include them. So this
-   * method first writes up to `sessionsMax` sessions to the store. If more remain, it returns false and starts no flush.
+   * Starts a memtable flush. The flush must include the changes to client sessions, which the state machine keeps in its own
+   * memory. So this method first writes up to `sessionsMax` changed sessions to the store. If more remain, it returns false
+   * and starts no flush.
    */
   #sealStore(sessionsMax = Number.POSITIVE_INFINITY): boolean {
     if (!this.#options.machine.save(sessionsMax)) return false;
@@ -485,12 +493,14 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // The memtable flush must wait until all changed client sessions are saved. Meanwhile, each applied entry may change
-        // one more session. To catch up, save two extra sessions for each entry that was just applied.
+        // The memtable flush can start only after all changed client sessions are saved. But this loop goes on applying
+        // entries, and each entry may change one more session. So save two extra sessions per applied entry, to make sure
+        // that the saving catches up.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // Compute this after `#sealStore`, which starts an empty memtable. With a full memtable, the limit could be 0.
+      // Compute how many bytes to apply only after `#sealStore`, which replaces a full memtable with an empty one. Before
+      // that, the limit could be 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);

@@ -16,9 +16,9 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * Controls how the leader speeds up when keys expire faster than it deletes them. The delay between expiry and deletion may
- * grow by this many ms without any effect. For each further `delayStepMs`, the leader keeps one more `expire` command of
- * maximum size in flight. These commands also slow down the clients' writes.
+ * Controls how the leader speeds up when keys expire faster than it deletes them. The leader measures how much the delay
+ * between expiry and deletion has grown. It ignores the first `delayStepMs` of growth. For each further `delayStepMs`, it
+ * keeps one more `expire` command of maximum size in flight. The cost is that these commands slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /**
@@ -47,8 +47,9 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * The smallest delay between expiry and deletion during the current backlog, in ms. Deleting faster slows down clients, so
-   * the leader does it only when the delay grows well above this value.
+   * The smallest delay between a key's or lease's expiry and its deletion since the current backlog began, in ms. It is the
+   * baseline: the leader speeds up the deletion only when the delay grows well above it, because faster deletion slows down
+   * clients.
    */
   #leastDelayMs = 0;
 
@@ -63,8 +64,8 @@ export class Expiry {
   turnBegins(): void {
     const { machine, time } = this.#options;
     const isEmpty = machine.leases.size === 0 && machine.firstExpiryMs === Number.POSITIVE_INFINITY;
-    // Call `prepare` only while the clock that expires leases is running. If that clock is paused, `prepare` proposes a
-    // time correction. Each proposal makes the driver call this method again, so the loop would never end.
+    // Check `time.isRunning` before calling `time.prepare()`, to avoid an endless loop. While the clock that expires leases
+    // is paused, each `prepare` proposes a time correction, and each proposal makes the Raft driver call this method again.
     if (!isEmpty && this.#pending.length === 0 && time.isRunning && time.prepare()) this.proposeIfDue();
   }
 

@@ -15,8 +15,9 @@ export interface FreshnessOptions {
   /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
   /**
-   * Returns the current time (monotonic clock, in ms). Right after the process was suspended, returns the time of its last
-   * tick instead. Otherwise messages that waited during the suspension would look new.
+   * Returns the current time (monotonic clock, in ms), which is used as the arrival time of a heartbeat. Right after the
+   * process was suspended, returns the time of the last Raft tick instead. Otherwise a heartbeat that waited during the
+   * suspension would look new.
    */
   readonly workedAtMs: () => number;
 }
@@ -35,8 +36,8 @@ export class Freshness {
   /** The last time at which this node's data was known to be up to date, in monotonic ms. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The heartbeat that this follower is catching up with. Once the follower has applied the log up to `commit`, its data
-   * counts as up to date at the time `atMs`. That time is the heartbeat's arrival, as `workedAtMs` reports it.
+   * The follower's next catch-up target, taken from a heartbeat. Once the follower has applied the log up to `commit`, its
+   * data counts as up to date as of `atMs`. `atMs` is when the heartbeat arrived, according to `workedAtMs`.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -61,21 +62,22 @@ export class Freshness {
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // A new leader sends heartbeats with `commit` 0. Skip them: they do not show how far behind this node is.
-    // The leader caps a heartbeat's `commit` at the index that this node has acknowledged. So a lagging node could seem up
-    // to date. Therefore also use `held`, the last committed index on the leader's disk.
+    // Skip heartbeats with `commit` 0, which a new leader sends. They do not show how far behind this node is.
+    // In other heartbeats, the leader caps `commit` at the index that this node has acknowledged, so a lagging node could
+    // seem up to date. Therefore also use `held`, the last committed index on the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // `#next` holds a commit index that this node must apply before its data counts as fresher. Do not overwrite it. If each
-    // heartbeat raised that index, a node that is always a little behind would never reach it.
+    // Once this node has applied the log up to `#next.commit`, its data counts as up to date at `#next.atMs`. Keep an
+    // existing `#next`. If each heartbeat raised that index, a node that is always a little behind would never reach it.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * When a quorum last replied to this leader, in monotonic ms. While the process is suspended, replies wait in the sockets,
-   * and later look newer than they are. So right after a suspension, this time is at most that of the last tick before it.
+   * The time at which a quorum last replied to this leader, in monotonic ms. Replies that arrive while the process is
+   * suspended are read late, and so look newer than they are. Therefore, right after a suspension, the result is capped at
+   * the time of the last tick before the suspension (`workedAtMs`).
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

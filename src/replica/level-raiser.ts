@@ -11,7 +11,7 @@ import { titleOf } from "./members/profile.ts";
 export interface ClusterLevelOptions {
   /** As the leader, this server does not raise the cluster's feature level above this setting. */
   readonly levelMax: number;
-  /** The feature level that the cluster had when it was created. On a server that joined later, it is always 1. */
+  /** The feature level that the cluster had when it was created. A server that joined the cluster later always passes 1. */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "level">;
@@ -77,7 +77,8 @@ export class ClusterLevel {
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
-    // Find the members that do not support `level`. If one is not connected, use its level from the list of members.
+    // Find the members that do not support the feature level `level`. For a member that is not connected, use the supported
+    // level that the list of members records.
     const old = list.filter((member) => (supportedBy(member.nodeId) ?? member.level ?? 1) < level);
     if (old.length > 0) return lasting(`upgrade the members that are too old: ${namesOf(old)}`);
     const away = list.filter(({ nodeId }) => supportedBy(nodeId) === undefined);
@@ -93,8 +94,8 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // An older kvraft release must refuse to start on this data folder. So flush the store, where that release will see the
-    // new feature level. `firstLevel` needs no flush: that release sees it in the first log entries.
+    // Flush the new feature level to the store, so that an older kvraft release sees it and refuses to start on this data
+    // folder. The cluster's initial level (`firstLevel`) needs no flush, because the first log entries already show it.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

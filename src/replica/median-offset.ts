@@ -4,8 +4,8 @@ import type { Configuration, NodeId } from "../raft/types.ts";
 /**
  * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock, as the median over all voters.
  *
- * `presentMs` is the value that the cluster uses now. It is assumed for each voter whose clock is unknown.
- * With an even number of voters, returns the middle value that is nearer to `presentMs`.
+ * `presentMs` is the offset that the cluster uses now. A voter whose clock is unknown counts with this offset. An even
+ * number of voters gives two middle values, and the function returns the one nearer to `presentMs`.
  */
 export function medianOffset(
   configuration: Configuration,

@@ -48,8 +48,8 @@ export class Quota {
    */
   #mergedFloor = 0;
   /**
-   * A compaction of the whole store is planned, and waits until the store has flushed up to this log index. Undefined if
-   * none is planned. The flush saves `historyFloor`, which tells the compaction which old revisions it may drop.
+   * The log index up to which the store must flush before a planned full compaction starts. Undefined if none is planned.
+   * The compaction waits because the flush saves `historyFloor`, which tells it which old revisions it may drop.
    */
   #mergeIndex: number | undefined;
   /** The earliest time for the next full compaction (monotonic ms). Each compaction postpones it, to limit the disk load. */
@@ -69,15 +69,16 @@ export class Quota {
   }
 
   /**
-   * Compares disk usage with the quota, updates the public fields, and frees space if needed. Called several times a second.
+   * Compares disk usage with the quota, and updates `isTight`, `isExceeded`, `staysExceeded` and `problem`. Frees space if
+   * the usage is near or above the quota. Called several times a second.
    */
   check(): void {
     const { bytesMax, isExceeded: wasExceeded } = this;
     if (bytesMax === 0 && !this.isTight) return;
     const { clock, store, log, limits } = this.#options;
     const { usedBytes } = this;
-    // The memtables will soon need disk space too, so add their size. A flush writes them to table files first.
-    // Only then can the node delete the same data from the Raft log.
+    // Count the memtables as used disk space too. A flush will write their data to table files before the node can delete it
+    // from the Raft log, so for a while the data is on disk twice.
     const { memtableBytes, sealedBytes } = store.state;
     this.isTight =
       bytesMax > 0 && usedBytes + memtableBytes + sealedBytes > bytesMax - reserveBytesOf(limits);
@@ -99,7 +100,8 @@ export class Quota {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
-    // Flush the memtable, so that old Raft log segments can be deleted.
+    // Flush the memtable. Old Raft log segments can be deleted only after the store has the changes of their entries on
+    // disk.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;

@@ -12,13 +12,14 @@ export const windowBytesMax = 4 * 1024 * 1024;
  */
 export const commandBytesMax = frameBodyBytesMax - 4096;
 /**
- * The leader refuses a new session whose start time is more than this many ms in the future. Some tolerance is needed,
- * because the client only estimates the cluster's clock. That clock stops without a leader, but the client's does not.
+ * The leader refuses a new session whose start time is more than this many ms in the future. The tolerance is needed because
+ * the client only estimates the cluster's clock. While there is no leader, the cluster's clock stops, so the client's
+ * estimate runs ahead.
  */
 export const bornAheadMsMax = 60_000;
 /**
- * The maximum number of members; every member connects to all others. A larger cluster is probably a mistake, such as a
- * server that joins as a new node at each start.
+ * The maximum number of members. The limit is low because every member connects to all others. A larger cluster is probably
+ * the result of a mistake, such as a server that joins as a new node at each start.
  */
 export const membersMax = 64;
 /** The approximate maximum size of one piece of a snapshot. The sender reads this much from its store in about 1 ms. */
@@ -28,6 +29,7 @@ export const snapshotPiecesAheadMax = 4;
 
 /** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  // Normally the memtable starts at 8 MiB. But an operator who has raised the setting wants fewer flushes, so use it.
+  // The limit is normally 8 MiB. If the operator has raised the setting above its default, they want fewer flushes, so use
+  // `bytesMax` from the start.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

@@ -45,8 +45,9 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * The node flushes the memtable when the Raft log has grown by `unsealedMemtables * memtableBytes` since the last flush. Log
- * entries can be deleted only after a flush, and commands that store nothing never fill the memtable.
+ * The node also flushes a memtable that is not full, when the Raft log has grown by `unsealedMemtables * memtableBytes`
+ * since the last flush. Log entries can be deleted only after a flush. Without this limit, commands that store nothing would
+ * grow the log forever, because they never fill the memtable.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -57,8 +58,8 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message over a connection that the peer has opened. Returns false if that is not possible.
-   * In two cases, this node must reach a peer whose address it does not know:
+   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. This lets this node
+   * reach a peer whose address it does not know, which is needed in two cases:
    *
    * - The peer is a leader that is not in this node's list of members yet.
    * - The peer has a new address. The cluster may need the peer's vote to commit that address.
@@ -70,7 +71,10 @@ export interface AcceptedConnections extends AcceptedPeers {
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
-  /** Returns the highest feature level that a peer's process supports. Undefined if the peer has not dialled this node. */
+  /**
+   * Returns the highest feature level that the process `bootId` of a peer supports. The peer tells it when it connects to
+   * this node, so the result is undefined while there is no such connection.
+   */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
 }
 
@@ -78,7 +82,9 @@ export interface AcceptedConnections extends AcceptedPeers {
 export interface ReplicaServices {
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /** Called when `Driver.readIndex(context)` has finished: the read index is applied, so the reads may be answered. */
+  /**
+   * Called when the reads of `Driver.readIndex(context)` may be answered, because the log is applied up to their read index.
+   */
   readable(context: number): void;
   turnBegins(): void;
   /** The driver has finished its work in this turn of the event loop. Replies may be sent now. */
@@ -87,8 +93,8 @@ export interface ReplicaServices {
   /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
   membersChanged(removed: readonly NodeId[]): void;
   /**
-   * The index of the oldest snapshot that a member is fetching, or Infinity. The entries after it must stay in the log,
-   * because that member needs them next.
+   * The log index of the oldest snapshot that a member is fetching from this node, or Infinity if there is none. The entries
+   * after this index must stay in the log, because that member needs them next.
    */
   readonly heldIndex: Index;
 }
@@ -186,7 +192,10 @@ export class Replica {
     if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
   }
 
-  /** The leader's `host:port`, or "" if it is unknown. A removed node that knows no leader returns a voter's address. */
+  /**
+   * The leader's `host:port`, or "" if it is unknown. If this node was removed from the cluster and knows no leader, the
+   * address of a voter instead.
+   */
   get leaderAddress(): string {
     const { leader } = this.raft;
     if (leader !== undefined || !this.#isRemoved) return this.members.addressOf(leader);
@@ -224,8 +233,9 @@ export class Replica {
    */
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
-    // Members compare hashes of their state. A forged hash could make this node mark its own folder as corrupt. Anyone can
-    // connect and claim to be a member, so accept hashes only on connections that this node has opened.
+    // Accept a state hash only on a connection that this node has opened, because anyone can connect to this node and claim
+    // to be a member. Members compare these hashes to detect corruption, so a forged one could make this node mark its own
+    // data folder as corrupt.
     if (frame.method === method.stateHash && side === "accepted")
       throw new DecodeError("a hash is believed only where this node has dialled");
     if (!this.boots.isAdmitted(from, bootId)) return;
@@ -377,8 +387,8 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // A granted vote or an acknowledgement must wait until this node has saved the peer's term to disk. `#sendLater`
-        // sends the message after that, so report it as sent.
+        // Before this node grants a vote to a peer or acknowledges its entries, it must save the peer's term to disk. If
+        // that write is pending, `#sendLater` sends the message afterwards, so report the message as sent.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
@@ -418,7 +428,9 @@ export class Replica {
     return false;
   }
 
-  /** Sends a Raft message that had to wait for a disk write. Its term may be over by now; then the receiver ignores it. */
+  /**
+   * Sends a Raft message that had to wait for a disk write. If a newer term has begun meanwhile, the receiver ignores it.
+   */
   readonly #sendLater = (message: Message): void => {
     this.#send(message);
     this.peers.flush();

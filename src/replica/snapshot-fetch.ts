@@ -32,8 +32,8 @@ export interface SnapshotFetchOptions {
     timeoutMs: number,
   ) => Promise<CallResult>;
   /**
-   * For how many ms the sender of a snapshot must be silent, at least, before this node aborts the download in favour of a
-   * snapshot that a new leader offers.
+   * If a new leader offers a snapshot during a download, this node aborts the download only if the current sender has not
+   * answered for at least this many ms.
    */
   readonly silentMs: number;
   readonly log: (line: string) => void;
@@ -56,9 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * Protects a slow download of a snapshot when a new leader offers another snapshot. This node aborts the download only after
- * a request has waited this many times as long as the slowest one so far. If the last request has failed, this rule does not
- * apply.
+ * If a new leader offers a snapshot while this node downloads another one, the download may be slow but still working. So
+ * this node aborts it only after the pending request has waited this many times as long as the slowest earlier request. This
+ * extra time is not allowed if the last request has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -146,7 +146,7 @@ class Transfer {
   #askedAtMs: number | undefined;
   /** The longest time that this node has waited for one reply from the snapshot's sender, in ms. */
   #slowestMs = 0;
-  /** Stops the wait for a reply from the snapshot's sender. The waiting request gets `result` instead. */
+  /** Resolves the pending request to the snapshot's sender with `result`, without waiting for the reply. */
   #giveUp: (result: CallResult) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
@@ -174,8 +174,8 @@ class Transfer {
     const { clock, silentMs } = this.#options;
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
-    // The current sender may only be slow, so wait several times as long as its slowest answer took.
-    // If the last request to it has failed (`#isGone`), allow no extra time.
+    // Compute how long the current sender may stay silent. It may only be slow, so allow `slowPieces` times the duration of
+    // its slowest answer, and at least `silentMs`. If the last request to it has failed (`#isGone`), allow only `silentMs`.
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;

@@ -65,6 +65,7 @@ export interface LinkOwner {
 
 export interface LinkOptions {
   /**
+   * Which side opened the connection. This changes the link's behaviour:
    * - `accepted`: the peer opened the connection. If the output buffer is full, the link drops the connection. After the
    *   peer's EOF, the link still sends its replies.
    * - `dialled`: this side opened the connection. If the output buffer is full, `begin` returns undefined. After the peer's
@@ -137,7 +138,10 @@ export class ByteLink implements SocketHandler {
 
   /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
-  /** The rest of a received chunk that the owner has only partly processed. `#turns` has already counted these bytes. */
+  /**
+   * The unprocessed rest of a received chunk, after `LinkOwner.read` has stopped in the middle of it. These bytes were
+   * already counted against the read limit (`#turns`).
+   */
   #rest: Bytes = emptyBytes;
   /** Received chunks that wait to be processed. A partly processed chunk (`#rest`) is finished before these. */
   #unread: Bytes[] = [];
@@ -223,7 +227,8 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Report this connection's memory use to the shared limit. `flush` normally does that, but not while the socket is full.
+    // Add the new message to the memory total that several connections share. Normally `flush` updates that total, but
+    // `flush` does nothing while the socket is full.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -411,8 +416,8 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // With too many unanswered requests or unsent replies, reading waits until replies go out. A closing connection must
-    // not wait: it makes no more replies, so it might wait forever.
+    // If the connection has too many unanswered requests or unsent replies, stop reading until some replies are sent. But a
+    // closing connection must keep reading: it sends no new replies, so it might wait forever.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;
@@ -519,7 +524,10 @@ export class ByteLink implements SocketHandler {
     this.#sent = 0;
   }
 
-  /** Shuts down writing after the last output was written. The socket calls `closed` when the peer has closed, too. */
+  /**
+   * Closes the sending side of the socket, after all output was written. The socket calls `closed` once the peer has closed
+   * its side, too.
+   */
   #finish(): void {
     this.#state = "finished";
     this.#watchProgress();

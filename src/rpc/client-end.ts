@@ -448,7 +448,10 @@ export class ClientEnd {
     }
   };
 
-  /** Called when a silent connection answers again. Stops opening a new connection, and sends the waiting calls. */
+  /**
+   * Called when a connection that was marked as unresponsive answers again. Cancels the attempt to open a replacement
+   * connection, and sends the waiting calls.
+   */
   #answersAgain(connection: Connection<undefined>): void {
     this.#stopDialling();
     this.#sendWaiting(connection);
@@ -500,8 +503,8 @@ export class ClientEnd {
   }
 
   /**
-   * Dials again at once after a lost connection. If this dial finds the port closed, the server's process has probably
-   * exited.
+   * Redials without a pause after a lost connection. This also detects quickly that the server's process has exited: if the
+   * port is now closed, it probably has.
    */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;
@@ -512,7 +515,8 @@ export class ClientEnd {
   #dialLater(): void {
     if (this.#closed !== undefined || this.#attempt !== undefined) return;
     const chance = this.#options.keepConnected?.chance;
-    // If the option `keepConnected` is off, redial only when calls are waiting on a connection that has gone silent.
+    // `chance` is undefined if the option `keepConnected` is off. In that case, redial only if calls are waiting on a
+    // connection that is still open but no longer answers.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
     const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;
     this.#backOffMs = Math.min(this.#backOffMs * 2, backOffMaxMs);

@@ -365,5 +365,5 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** A connection checks once per this many frames whether it may go on reading in this turn of the event loop. */
+/** Each time a connection has handled this many frames, it checks whether it may continue in this turn of the event loop. */
 const framesPerCheck = 16;

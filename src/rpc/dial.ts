@@ -68,8 +68,8 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #address: Address;
   readonly #timer: Timer;
   /**
-   * The TCP connection attempts in progress. New ones are started in parallel, because the kernel resends a lost SYN only
-   * after 1, 3 and 7 s, and the network may recover much sooner.
+   * The TCP connection attempts in progress. A new attempt starts while the earlier ones still wait, because the kernel
+   * resends a lost SYN only after 1, 3 and 7 s, and the network may recover much sooner.
    */
   readonly #attempts: { cancel(): void }[] = [];
   #nextAttempt: Timer | undefined;

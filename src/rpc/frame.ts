@@ -260,8 +260,9 @@ const noBytes: Bytes = new Uint8Array(0);
 const growth = 4;
 
 /**
- * Returns the buffer size for a frame of `total` bytes, of which `arrived` bytes have been received. The possible sizes are
- * `total`, `total / 4`, `total / 16`, and so on. So all moves to a larger buffer together copy at most a third of the frame.
+ * Returns the buffer size for a frame of `total` bytes, of which `arrived` bytes have been received. The buffer grows
+ * through the sizes ..., `total / 16`, `total / 4`, `total`. Each step copies the old buffer, so all steps together copy at
+ * most a third of the frame.
  */
 function capacityFor(arrived: number, total: number): number {
   let capacity = total;

@@ -77,6 +77,7 @@ export class HeldBytes {
 }
 
 /**
- * Only a release of at least this many bytes at once counts towards `freedBytesMax`, which triggers a garbage collection.
+ * `HeldBytes` triggers a garbage collection each time the connections have freed `freedBytesMax` bytes. That sum counts only
+ * large buffers: a connection must free at least this many bytes at once.
  */
 const countedBytesMin = 4096;

@@ -95,8 +95,8 @@ export interface Hello {
    */
   readonly clientAddress?: string;
   /**
-   * The highest feature level that the sender supports. Old builds do not send this field: servers that support only level
-   * 1, and clients that support at most level 2.
+   * The highest feature level that the sender supports. Old builds omit this field. A server that omits it supports only
+   * level 1. A client that omits it supports at most level 2.
    */
   readonly level?: number;
   /**
@@ -107,8 +107,8 @@ export interface Hello {
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
-   * The `host:port` that the sender dialled. Present only together with `nonce`. If the sender has dialled an attacker, the
-   * attacker could relay the handshake to a real server. So a server checks that `to` is its own address.
+   * The `host:port` that the sender dialled. Present only together with `nonce`. The server checks that this is its own
+   * address. Otherwise an attacker whom the sender has dialled could relay the handshake to a real server.
    */
   readonly to?: string;
 }
@@ -171,8 +171,8 @@ export interface HelloReply {
    */
   readonly servers: string;
   /**
-   * Says which start of the server's process this is, and which term and last log index the process found on disk. Undefined
-   * before the cluster is formed.
+   * Identifies this start of the server's process, with the term and last log index that the process found on disk. Other
+   * members use it to detect a copied or rolled-back data folder. Undefined before the cluster is formed.
    */
   readonly start?: ProcessStart;
 }

@@ -87,8 +87,8 @@ export interface ListenerOptions {
   /** Limits how much input from clients is processed per turn of the event loop. Default: no limit. */
   readonly clientTurn?: ReadTurnOptions;
   /**
-   * Limits how much input the listener reads from peers in one turn of the event loop. Without it, a client could avoid its
-   * own limit by claiming to be a peer.
+   * Limits how much input the listener reads from peers in one turn of the event loop. Peers need a limit too, because a
+   * client could otherwise escape the limit for clients by claiming to be a peer.
    */
   readonly peerTurn?: ReadTurnOptions;
   /** The maximum number of bytes of memory for all clients together. */
@@ -117,7 +117,7 @@ export class Listener<Context = unknown> {
   readonly #connections = new Map<Connection<Context>, Timer | undefined>();
   /** Connections whose hello (the first message) has not arrived or was not accepted, the oldest first. */
   readonly #unaccepted = new Set<Connection<Context>>();
-  /** The accepted connections, kept apart by role so that visiting the few peers does not scan thousands of clients. */
+  /** The accepted connections, in one set per role. A loop over the few peers then need not scan thousands of clients. */
   readonly #accepted: Readonly<Record<HelloRole, Set<Connection<Context>>>> = {
     peer: new Set(),
     client: new Set(),

@@ -15,9 +15,9 @@ export interface PortSecurity {
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
-   * This server's `host:port` for peers. A peer with a cluster key says in its handshake which address it has dialled. The
-   * two must be equal. Otherwise an attacker whom the peer has dialled could relay the handshake here, and pose as that
-   * peer.
+   * This server's `host:port` for peers. A peer with a cluster key says in its handshake which address it has dialled, and
+   * that must be this address. The check prevents a relay attack: a peer dials the attacker, who forwards the handshake to
+   * this server and so poses as that peer.
    */
   readonly address?: string;
 }

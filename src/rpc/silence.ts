@@ -28,7 +28,8 @@ export class Silence {
     const isLate = nowMs - this.#checkedAtMs > 2 * this.#everyMs;
     this.#checkedAtMs = nowMs;
     if (hasHeard) this.#misses = 0;
-    // A late check means that this process was probably paused. The peer's data may still wait unread, so count no miss.
+    // If this check is late, this process was probably paused, and the peer's data may be waiting unread. So do not count a
+    // late check as a miss.
     else if (!isLate) this.#misses++;
     return this.#misses;
   }

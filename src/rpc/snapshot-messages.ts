@@ -82,8 +82,8 @@ export function decodeSnapshotHead(reader: ByteReader): SnapshotHead {
     level: reader.varint(),
     ...(reader.remaining > 0 && { historyFloor: reader.varint() }),
   };
-  // JavaScript integers are exact only up to 2^53. These counters keep growing after the snapshot is installed, so they must
-  // start far below that.
+  // Reject an index, term or revision above `placeMax`. These counters keep growing after the snapshot is installed, and
+  // they must stay below 2^53, where JavaScript integers become inexact.
   if (Math.max(head.index, head.term, head.revision) > placeMax)
     throw new DecodeError(`a snapshot's index, term or revision is larger than ${placeMax}`);
   if (head.historyFloor !== undefined && head.historyFloor > head.revision)

@@ -70,7 +70,10 @@ export const halfOpenMs = 10_000;
 export const unreadBytesMax = 64 * 1024;
 export const unreadChunksMax = 16;
 
-/** How often a listener drops the connections that are stuck in the middle of a frame: see `frameProgressBytesMin`. */
+/**
+ * The interval, in ms, at which a listener checks for connections that are stuck in the middle of a frame, and drops them.
+ * `frameProgressBytesMin` defines "stuck".
+ */
 export const frameProgressMs = 5_000;
 /**
  * The minimum number of bytes of an unfinished frame that must arrive in each `frameProgressMs`. If fewer arrive and the
@@ -135,8 +138,9 @@ export const connectTimeoutMs = 2000;
  */
 export const attemptEveryMs = 250;
 /**
- * The most TCP connection attempts that one dial runs in parallel (see `attemptEveryMs`). Each takes a file descriptor. At
- * the limit, a new attempt replaces the second-oldest one.
+ * The maximum number of TCP connection attempts that one dial runs in parallel (see `attemptEveryMs`). Each takes a file
+ * descriptor. At the limit, a new attempt replaces the second-oldest one. The oldest is kept, because on a slow network it
+ * may still succeed.
  */
 export const attemptsMax = 4;
 

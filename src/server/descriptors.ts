@@ -16,7 +16,9 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The server requires file descriptors for at least this many peers, so that a smaller cluster can grow later. */
+/**
+ * The server reserves file descriptors for at least this many peers, even if it has fewer now, so that the cluster can grow.
+ */
 const othersMin = 2;
 /**
  * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
@@ -102,7 +104,10 @@ function reservedOf({ others }: Pick<Descriptors, "others">): number {
   return acceptedPerMember * others + formConnectionsMax + newConnectionsMin;
 }
 
-/** Returns the fewest descriptors with which a node can run: 160 in a cluster of three, 188 in a cluster of five. */
+/**
+ * Returns the lowest file descriptor limit with which a node can run: 160 in a cluster of three, 188 in a cluster of five.
+ * `others` is the number of other members, and `http` is the number of HTTP connections.
+ */
 export function descriptorsMin(others: number, http = 0): number {
   const connections = reservedOf({ others }) + unknownPeerConnectionsMin + clientsMin + http;
   let limit = connections;

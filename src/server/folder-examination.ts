@@ -134,8 +134,9 @@ class Examination {
   }
 
   /**
-   * Checks the files `boots` (this server's starts) and `admitted` (its records about peers). `admitted` also says how far
-   * the Raft log was synced. This method saves that position in `#batchMin`, for the later check of the log.
+   * Checks two files: `boots`, which lists this server's starts, and `admitted`, which holds what this server remembers
+   * about its peers. `admitted` also names a batch of the Raft log that was synced. This method saves that batch number in
+   * `#batchMin`, so that `#checkEnd` can detect a log that is too short.
    * Does nothing if the server is not in a cluster yet, because the files may then be missing.
    */
   checkBoots(): void {

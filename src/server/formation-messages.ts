@@ -40,7 +40,7 @@ export interface FormReply {
    *
    * - Both servers have the same list of servers.
    * - Both were restored from the same backup, or neither was restored.
-   * - If the request proposes a cluster, the answering server has stored that cluster.
+   * - If the request proposes a cluster (`prepare`), the answering server has saved that proposal to disk.
    */
   readonly accepted: boolean;
   /** Says why the request was not accepted. Empty when it was accepted. */

@@ -40,7 +40,9 @@ export interface FormationOptions {
 const askEveryMs = 200;
 /** The timeout of one formation request to another server, in ms. */
 const askTimeoutMs = 1000;
-/** An unreachable server's connection error is logged only after this many ms, because that server may still be starting. */
+/**
+ * This server logs that another server is unreachable only after this many ms, because that server may still be starting.
+ */
 const explainAfterMs = 5000;
 /** While a server stays unreachable, its connection error is logged again at this interval, in ms. */
 const explainEveryMs = 60_000;
@@ -210,8 +212,9 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is already in a formed cluster, and this node does not have that cluster's id. Then this node may be
-   * a member that has lost its data folder. It must not vote again, because it has forgotten its votes and its log.
+   * Throws if `server` already belongs to a formed cluster whose id this node does not have. This node may be a member of
+   * that cluster that has lost its data folder. Such a node must not vote again, because it has forgotten its votes and its
+   * log.
    */
   #checkFormed(server: ListedServer, reply: FormReply): void {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
@@ -228,10 +231,10 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` is forming a cluster whose id this node does not have.
+   * Throws if `server` is forming a cluster whose id differs from this node's cluster id.
    *
-   * Exception: a node without any cluster id passes this check, because it gets the id later. The exception does not apply
-   * to the first node in the list of servers. That node creates the id, so if it has none, it has lost its data.
+   * A node that has no cluster id yet passes the check, because it receives the id later. But the first node in the list of
+   * servers does not pass: it creates the id itself, so if it has none, it has lost its data.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -368,8 +371,8 @@ function disagreementWith(
   request: FormRequest,
 ): string | undefined {
   const own = formatServers(servers);
-  // Both this server and the sender of the request may log these errors. In the sender's log, the words "this server" would
-  // mislead. So the texts name each server.
+  // Name each server in the error texts, instead of saying "this server". The sender of the request may log these texts too,
+  // and in its log "this server" would mean the wrong one.
   const address = servers[identity.place];
   const here = address === undefined ? `the server with "me" ${identity.place}` : formatServer(address);
   const there = `the server with "me" ${request.place}`;

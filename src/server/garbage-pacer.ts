@@ -3,11 +3,14 @@ import type { Traffic } from "../rpc/traffic.ts";
 
 /** A node requests a garbage collection each time it has sent and received this many bytes. */
 const collectEveryBytes = 2 * 1024 * 1024;
-/** The shortest time between two garbage collections, in ms. Otherwise each large value would cause one. */
+/**
+ * The minimum time between two garbage collections that `GarbagePacer` requests, in ms. Without it, each large value that is
+ * sent or received would trigger a collection.
+ */
 const pauseMsMin = 25;
 
 /**
- * Runs the garbage collector earlier than the runtime would, which lets tens of MB of garbage pile up. Nearly all garbage
+ * Triggers garbage collections early, because the runtime on its own lets tens of MB of garbage pile up. Nearly all garbage
  * comes from requests and replies, so this class counts the network bytes to decide when to collect.
  */
 export class GarbagePacer {

@@ -64,9 +64,9 @@ export class Gateway {
   }
 
   /**
-   * Gives an in-process connection (see `accept`) the login of its HTTP client. Also excludes the connection from the
-   * request metrics, because `requestEnded` counts HTTP requests. Called after each handshake. Does nothing for other
-   * connections.
+   * Called after each handshake. If the connection is an in-process one (see `accept`), gives it the login of its HTTP
+   * client. Also turns off its request metrics, because `requestEnded` already counts the HTTP requests. Does nothing for
+   * other connections.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;

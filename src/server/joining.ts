@@ -130,13 +130,14 @@ export class Joining {
     if (!retryable)
       throw new KvraftError(status === "ErrLevel" ? "LEVEL" : "IDENTITY", `Cannot join the cluster: ${text}`);
     this.#tell(text);
-    // Try another server only after ErrWrongLeader. Any other refusal comes from the leader, so ask the same server again.
+    // After ErrWrongLeader, switch to another server. Any other refusal comes from the leader, so the retry goes to the same
+    // server.
     if (status === "ErrWrongLeader") this.#follow(parseAddress(leader));
   }
 
   /**
-   * Chooses the server for the next join request. `named` is the leader's address from the last reply. Without that address,
-   * this node tries the next known server.
+   * Chooses the server for the next join request. That is the leader, if the last reply gave its address (`named`).
+   * Otherwise it is the next known server.
    */
   #follow(named: Address | undefined): void {
     const { servers } = this.#end;
@@ -164,10 +165,12 @@ export class Joining {
   }
 
   /**
-   * Returns a connection to `address`. A node without a cluster key or peer certificate sends its join request on it.
+   * Returns a connection to `address`. If this node has no cluster key and no peer certificate, it sends its join request on
+   * that connection.
    *
-   * A node with such credentials must use the server's port for peers. So the returned connection only asks for that port,
-   * without authentication. When the answer arrives, an authenticated connection to that port replaces `#end`.
+   * Otherwise this node must join through the server's port for peers. The returned connection is then unauthenticated, and
+   * only asks the server for that port. When the answer arrives, `#end` is replaced by an authenticated connection to that
+   * port.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

@@ -209,7 +209,7 @@ export class KVServer {
       this.#formation?.stop();
       this.#joining?.stop();
       await this.#node?.replica.handOver();
-      // Close the server, unless a fault has already done so during the transfer of the leadership.
+      // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
       if (!this.#ignoresFrames) {
         this.#ignoresFrames = true;
         await this.#close(this.#stopNode());
@@ -432,7 +432,8 @@ export class KVServer {
 
   #formRequest(connection: Connection<ConnectionInfo>, frame: Frame): void {
     const request = decodeFormRequest(frame.reader());
-    // Only the first server in `servers` may propose a new cluster, so the sender's certificate must match that server.
+    // A request with `prepare` proposes a new cluster. Only the first server in `servers` may do that, so check that the
+    // sender's certificate matches that server.
     const first = profileOf(this.#config.servers[0]!, this.#level);
     const problem = request.prepare && this.security.problemOfClaim(connection, request.nodeId, first);
     if (problem !== undefined) throw new DecodeError(problem);

@@ -24,8 +24,8 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
 /** A node retries its proposal of a new signing key, or of an authentication reset, after this many ms without a result. */
 const proposalMs = 2000;
 /**
- * The shortest time between two flushes of the store after changes of users or permissions, in ms (see `#flushChanges`). The
- * limit exists because each flush creates a file.
+ * After a change of users or permissions, this node flushes the store (see `#flushChanges`). Each flush creates a file, so
+ * two such flushes must be at least this many ms apart.
  */
 const flushEveryMs = 1000;
 
@@ -141,7 +141,7 @@ export class NodeUsers {
   /**
    * Logs `line`, and deletes the file `auth-reset`, which asks this server to reset authentication. If the deletion fails,
    * the server may propose the reset again at its next start. That is harmless: the cluster remembers the ids of its latest
-   * resets, and refuses them.
+   * resets, and refuses to repeat them.
    */
   #dropMark(line: string): void {
     const { env, config, log } = this.#options;

@@ -32,7 +32,7 @@ import { NodeUsers, type NodeUsersOptions } from "./node-users.ts";
 import { OwnAddress } from "./own-address.ts";
 import { countersOf, statusOf } from "./status-report.ts";
 
-/** Milliseconds between two checks of the deadlines of requests. */
+/** How often to check whether requests have passed their deadlines, in ms. */
 const expireEveryMs = 50;
 
 export interface NodeOptions extends Omit<ReplicaOptions, "services" | "accepted">, NodeUsersOptions {

@@ -31,7 +31,9 @@ export class PeerAdmission {
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();
-  /** The connections of nodes that were not in the list of members when they connected. They share one limit. */
+  /**
+   * The connections of nodes that were not members when they connected. `admit` limits their total number to `unknownMax`.
+   */
   readonly #unknown = new Set<Connection<ConnectionInfo>>();
   #formCount = 0;
 

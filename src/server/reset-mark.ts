@@ -24,7 +24,10 @@ export interface ResetMark {
   readonly writtenMs: number;
 }
 
-/** Writes the file `auth-reset`. Throws NOT_FOUND if `folder` is not a data folder, and LOCKED if its server is running. */
+/**
+ * Writes the file `auth-reset`, which makes the server propose to disable authentication at its next start. Throws NOT_FOUND
+ * if `folder` is not a data folder, and LOCKED if its server is running.
+ */
 export function writeResetMark(env: Env, folder: string): void {
   const action = `Cannot mark "${folder}" for a reset`;
   if (!env.disk.exists(`${folder}/identity`))
@@ -42,7 +45,10 @@ export function writeResetMark(env: Env, folder: string): void {
   }
 }
 
-/** Reads the file `auth-reset`, if it exists. For a damaged file, `writtenMs` is -Infinity, so `isFresh` rejects it. */
+/**
+ * Reads the file `auth-reset`, if it exists. For a damaged file, returns a `writtenMs` of -Infinity, so that `isFresh`
+ * treats the file as too old.
+ */
 export function readResetMark({ disk }: Env, folder: string): ResetMark | undefined {
   const path = `${folder}/${resetMarkName}`;
   const content = disk.exists(path) ? disk.read(path) : undefined;

@@ -30,8 +30,8 @@ export const formConnectionsMax = 16;
 export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;
 /**
- * In one turn of the event loop, a server reads from its peers for at most this time, and at most this many bytes. Without
- * these limits, a client could avoid its own limits by claiming to be a peer.
+ * The limits for reading from peers in one turn of the event loop: a time in ms, and a number of bytes. Peers need limits
+ * too, because a client could otherwise escape the limits for clients by claiming to be a peer.
  */
 export const peerTurnMs = 4;
 export const peerTurnBytesMax = 8 * 1024 * 1024;

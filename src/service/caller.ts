@@ -52,7 +52,10 @@ export interface Caller extends Asker {
   unknown(text: string): void;
 }
 
-/** Receives the outcome of a proposed command. It is one request (`Caller`), or a batch of renewals (`RenewalBatch`). */
+/**
+ * Receives the outcome of a proposed command. A proposer is either one client request (`Caller`) or a batch of lease
+ * renewals (`RenewalBatch`).
+ */
 export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
 
 /** Optional details of a refusal, which the client needs for a retry. */

@@ -39,7 +39,8 @@ export interface ClientRequestsOptions {
   /** `host:port` of the leader. Empty when this node knows no leader. */
   readonly leaderAddress: () => string;
   /**
-   * Handles the remaining requests: those about members, snapshots, logins and watches. Returns false for an unknown method.
+   * Handles requests about members, snapshots, logins and watches, which this class does not handle itself. Returns false
+   * for an unknown method.
    */
   readonly others: (replyTo: ReplyTo, reader: ByteReader, head: RequestHead) => boolean;
   /** Returns the status of this node as JSON. */
@@ -138,8 +139,8 @@ export class ClientRequests {
   }
 
   /**
-   * Returns true if the request may go on. If its user lacks a login or a permission, sends a refusal and returns false.
-   * Requests for `KvService` are not checked here.
+   * Checks the login and the permission for a request. Returns true if the request is allowed. Otherwise sends a refusal and
+   * returns false. Reads and writes of keys do not come here, because `KvService` checks them itself.
    */
   #permit(replyTo: ReplyTo, head: RequestHead, reader: ByteReader): boolean {
     const {
@@ -384,7 +385,7 @@ class IndexRequest extends ReadRequest implements IndexRead {
   }
 }
 
-/** About how many bytes of memory a waiting read takes besides its keys. */
+/** The approximate memory that a pending read request uses, in bytes, not counting its keys. */
 const requestBytes = 200;
 /** The estimated memory overhead, in bytes, for each key in a multi-key read: one `Uint8Array` object. */
 const viewBytes = 100;

@@ -236,7 +236,8 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
     // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
-    // A retry can help after NoKeyValue: this leader's release cannot decode the read, but the next leader may be newer.
+    // NoKeyValue counts as retryable here. It means that the leader could not decode the request, and the next leader may
+    // run a newer version of kvraft that can.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

@@ -41,10 +41,13 @@ export interface KvServiceOptions {
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
   readonly forwarder: Forwarder;
   readonly audit?: AuditLog | undefined;
-  /** See `Gate.isJoining`. */
+  /**
+   * Whether this node is a new server that is still applying the log entries from before it joined. Its users and roles are
+   * then outdated. See `Gate.isJoining`.
+   */
   readonly isJoining: () => boolean;
   readonly quota: Pick<Quota, "isExceeded" | "problem">;
-  /** The limits may change while the server runs. */
+  /** The limits on requests. Their values may change while the server runs. */
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
 
@@ -180,7 +183,10 @@ export class KvService {
     );
   }
 
-  /** Adds the time to the encoded command `owned`, and proposes it. First proposes to delete any expired keys and leases. */
+  /**
+   * Writes the current lease time and the author into the encoded command `owned`, and proposes it. If keys or leases have
+   * expired, first proposes a command that deletes them.
+   */
   #start(
     caller: Proposer,
     owned: Bytes,
@@ -221,8 +227,9 @@ export class KvService {
   }
 
   /**
-   * Called when the log entry `id` is applied. Answers the requests that were proposed at its index. A request with the same
-   * term gets `result`. Any other request gets "outcome unknown", because another leader has overwritten its entry.
+   * Called when the log entry `id` is applied. Answers the requests that were proposed at that log index. A request that was
+   * proposed in the entry's term gets `result`. A request from another term gets "outcome unknown", because another leader
+   * has overwritten its entry.
    */
   applied(id: EntryId, result: Result): void {
     const chain = this.#waiters.take(id.index);
@@ -375,8 +382,8 @@ export class KvService {
    * state, and a read at a given revision that this node has already applied.
    */
   #hasStateFor(read: Read): boolean {
-    // The user may have just lost a permission, and this node may not know that yet. So with authentication enabled, only a
-    // stale read may skip ReadIndex.
+    // With authentication enabled, only a stale read may skip ReadIndex. Other reads need up-to-date permissions: the user
+    // may have just lost one, and this node may not have applied that change yet.
     if (this.gate.isEnabled && !read.isStale) return false;
     const revision = read.type === "page" ? read.range.revision : 0;
     const hasState = revision === 0 ? read.isStale : revision <= this.#options.machine.revision;

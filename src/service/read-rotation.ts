@@ -6,7 +6,7 @@ interface Sourced {
   readonly source: Source;
 }
 
-/** The reads of one source (connection) that may be answered now. */
+/** The queue of one connection's reads that are ready to be answered. */
 interface ReadQueue<Read> {
   readonly source: Source;
   readonly reads: Queue<Read>;
@@ -116,8 +116,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Answers the next few reads of one connection. Returns their cost, so that the caller knows when to check its time limit.
-   * A small value costs 1, and a large value costs `shareReads`. The call itself adds 1.
+   * Answers the next few reads of one connection. Returns an estimate of the work done, so that the caller knows when to
+   * check its time limit. The estimate is 1 for the call, plus 1 for each small value and `shareReads` for a large value.
    */
   #answerShare(queue: ReadQueue<Read>): number {
     const { source, reads } = queue;

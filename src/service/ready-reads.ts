@@ -18,7 +18,10 @@ export interface ReadyReadsOptions {
   readonly driver: Pick<Driver, "applied">;
   readonly time: Pick<ClusterTime, "leaseMs">;
   readonly freshness: Pick<Freshness, "ageMs">;
-  /** Records the revision of each range read, so that automatic compaction keeps that revision for the next page. */
+  /**
+   * Records the revision of each range read. Automatic compaction then keeps that revision, so that the client can read the
+   * next page at the same revision.
+   */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
 }
 
@@ -35,8 +38,8 @@ export class ReadyReads {
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
   /**
-   * At this time (monotonic ms), the remaining single-key reads must wait for the next turn of the event loop. It is 0
-   * until the current turn begins to answer reads.
+   * The deadline for single-key reads in the current turn of the event loop, in monotonic ms. Reads that are not answered by
+   * then wait for the next turn. It is 0 until the current turn begins to answer reads.
    */
   #untilMs = 0;
   /**

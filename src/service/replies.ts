@@ -34,8 +34,8 @@ export interface RepliesOptions {
 }
 
 /**
- * Clients and members below feature level 4 do not know the statuses on the left. They get the status on the right instead.
- * None of these statuses is retryable.
+ * Replacements for the statuses that clients and members below feature level 4 do not know. For example, they get
+ * `ErrTooLarge` instead of `ErrQuota`. None of these statuses is retryable.
  */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",
@@ -111,7 +111,8 @@ export class Replies {
     if (body === undefined) return;
     const { series, level = 1 } = replyTo.connection.context ?? {};
     const leader = this.#options.leaderAddress();
-    // After these two refusals, the client resends the request at once. The request metrics count only the new attempt.
+    // Do not count these two refusals as failed reads or writes. The client resends the request at once, and the outcome of
+    // that attempt is counted instead.
     const isRedirect = status === "ErrOutOfOrder" || (status === "ErrWrongLeader" && leader !== "");
     if (series !== undefined) this.meter.refused(isRedirect ? undefined : series[replyTo.method], status);
     // Replace a status that an older client does not know, because that client would treat the reply as corrupt.

@@ -22,8 +22,8 @@ export interface RequestSeries {
   readonly isWrite: boolean;
   readonly durations: Histogram;
   /**
-   * The group of the last answered request. Undefined between turns of the event loop. Requests form a group if they arrive
-   * together and are answered in the same turn, because they then have the same latency.
+   * The group that contains the last answered request. Undefined between turns of the event loop. A group holds requests
+   * that arrived in the same turn and were answered in the same turn, so they share one latency measurement.
    */
   group: RequestGroup | undefined;
 }
@@ -95,7 +95,10 @@ export class RequestMeter {
     series.group.count++;
   }
 
-  /** Counts a refused request. Without `series`, it does not add to `failedWrites` or `failedReads`. */
+  /**
+   * Counts a refused request by its status. If `series` is given, a retryable refusal or a store error also counts in
+   * `failedWrites` or `failedReads`.
+   */
   refused(series: RequestSeries | undefined, status: Status): void {
     this.refusals[statusNumber(status)]!++;
     if (series === undefined || !(isRetryable(status) || status === "ErrLevelDB")) return;

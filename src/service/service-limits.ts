@@ -37,8 +37,8 @@ export const snapshotLostMsMax = 3_000;
  */
 export const clientPiecesMax = 64;
 /**
- * A peer's request for a piece of a snapshot gets ErrBusy if it must wait for the rate limit, and its connection has more
- * than this many unanswered requests. Only a process that pretends to be a member sends so many.
+ * The most unanswered requests that a peer's connection may have while it fetches a snapshot. Above this limit, a request
+ * for a piece gets ErrBusy instead of waiting for the rate limit. A real member never sends so many.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 

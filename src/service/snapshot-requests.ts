@@ -55,8 +55,8 @@ interface Reading {
 }
 
 /**
- * A waiting request to open a snapshot. The snapshot must include the log entries up to `index`, but it reads only the
- * store's files. So the request waits until the store has flushed those entries.
+ * A waiting request to open a snapshot. The snapshot must include the log entries up to `index`. But a snapshot contains
+ * only data that the store has flushed to its files, so the request waits for that flush.
  */
 interface Opening {
   readonly replyTo: ReplyTo;
@@ -69,7 +69,7 @@ export interface SnapshotRequestsOptions {
   readonly store: LevelDB;
   readonly driver: Driver;
   readonly replies: Replies;
-  /** Returns the feature level of the applied state. */
+  /** Returns the cluster's feature level, according to the log entries that this node has applied. */
   readonly level: () => number;
   /** Returns the size of the log on disk in bytes. */
   readonly logBytes: () => number;
@@ -98,8 +98,8 @@ export class SnapshotRequests {
    * The log index of the oldest snapshot that a member is fetching, or Infinity if there is none. Log compaction must keep
    * the entries after this index, because the member needs them next.
    *
-   * A slow member must not make the log grow forever. So its snapshot is ignored once the log is too large (see
-   * `heldLogBytesMin`).
+   * A snapshot no longer counts once the log reaches `heldLogBytesMin` plus twice the snapshot's size. Otherwise a slow
+   * member could make the log grow forever.
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -158,8 +158,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Called periodically. Closes the snapshots that nobody downloads any more. Also answers the requests for a fresh snapshot
-   * that wait for a flush of the store, once the flush is done or their time is up.
+   * Called periodically. Closes the snapshots that nobody downloads any more. Also checks the requests to open a snapshot
+   * that wait for a flush of the store. It answers each one whose flush is done or whose deadline has passed.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();

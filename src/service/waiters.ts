@@ -26,8 +26,9 @@ export class Waiters<Reply> {
   /** One waiting request for each pending log entry, sorted by log index. Its retries are linked through `Waiter.next`. */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * Lets `join` find the original request when a client retries a command. Maps a session's name to its original requests,
-   * sorted by sequence number. An empty array stays for reuse until `takeExpired` removes it.
+   * Maps a client session's name to its pending requests (without retries), sorted by sequence number. When a client retries
+   * a command, `join` finds the original request here. An array that becomes empty is kept for reuse until `takeExpired`
+   * removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;
@@ -96,8 +97,9 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes and returns the `reply` objects of all requests that have timed out. The waiter of a retry is removed, too. The
-   * waiter of an original request stays, so that a later retry can still find the command's log entry.
+   * Removes and returns the `reply` objects of all requests that have timed out. If such a request is a client's retry, its
+   * `Waiter` is removed too. If it is the original request, its `Waiter` stays, so that a later retry can still find the
+   * command's log entry.
    */
   takeExpired(nowMs: number): Reply[] {
     const expired: Reply[] = [];

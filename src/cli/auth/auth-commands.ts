@@ -39,7 +39,7 @@ function checkLockOut(users: readonly User[], own: string | undefined): void {
   const admins = users.filter(({ roles }) => roles.includes(adminRole));
   // If there is no administrator at all, do not throw: the servers refuse `auth enable` with their own error.
   if (admins.length === 0 || admins.some(({ name, hasPassword }) => hasPassword || name === own)) return;
-  // The outcome "done" gives exit status 1, like the servers' own refusal.
+  // Use the outcome "done", because it gives exit status 1, as when the servers refuse `auth enable`.
   throw new KVError(
     "done",
     "ErrUsers",

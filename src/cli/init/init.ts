@@ -53,7 +53,7 @@ export const initCommand: Command = {
   examples: ["kvraft init", "kvraft init /etc/kvraft/kvraft.yml --servers db1,db2,db3 --me db1 --yes"],
   run: async (context, call) => {
     const [path = "kvraft.yml"] = call.positionals;
-    // Fail now if the file cannot be written, so that the user does not answer the setup questions in vain.
+    // Fail now if the file cannot be written, before the user spends time on the setup questions.
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);
     const text = configurationOf(answers);

@@ -38,7 +38,10 @@ export class ImportJob {
   nextLine: number;
   /** The number of keys imported so far. */
   keys = 0;
-  /** The number of keys skipped because they had a lease. Leases are not imported, so such keys might never expire. */
+  /**
+   * The number of keys skipped because they had a lease. An import does not create leases, so if it stored such a key, the
+   * key might never expire.
+   */
   skipped = 0;
   readonly #inFlight: Batch[] = [];
   #puts: ImportedPut[] = [];
@@ -153,7 +156,8 @@ export class ImportJob {
    * its line number; the puts before it are stored.
    */
   async #storeEachLine(batch: Batch): Promise<void> {
-    // Later batches were sent already. An earlier line must not overwrite what they have stored under the same key.
+    // Later batches were already sent. Wait for them and collect the keys that they stored. The loop below skips those keys,
+    // so that an earlier line does not overwrite the value of a later line.
     const later = this.#inFlight.slice(1);
     await Promise.allSettled(later.map(({ stored }) => stored));
     const newer = new Set(

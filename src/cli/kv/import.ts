@@ -96,7 +96,8 @@ async function tellFailure(context: Context, job: ImportJob, from: number, error
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   tellError(context, error, `\nkvraft: ${rest}continue with --from ${job.nextLine}`);
-  // After a lost connection, exit with `unknown`. The status `notDone` would be false, because some lines are stored.
+  // If the connection was lost, exit with the status `unknown`. The error's own status may be `notDone`, which would be
+  // wrong, because some lines are already stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;
 }

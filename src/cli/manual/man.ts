@@ -77,7 +77,10 @@ const escapes: Readonly<Record<string, string>> = {
   "^": "\\(ha",
 };
 
-/** Escapes a line, so that a command that is copied from the manual still works in a shell. */
+/**
+ * Escapes a line for roff, the format of man pages. Characters such as `-` and `'` then appear unchanged, so a command that
+ * is copied from the manual still works in a shell.
+ */
 function roff(text: string): string {
   return [...text.trim()]
     .map((character) => escapes[character] ?? character)

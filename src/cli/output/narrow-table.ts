@@ -18,8 +18,8 @@ export interface Column<Row> {
 }
 
 /**
- * Formats a table with notes and a legend, for a terminal 80 characters wide. If the table is too wide, every row is split:
- * first the `isLong` cells, then the other cells on a new line. Words are never split.
+ * Formats a table with notes and a legend, for a terminal 80 characters wide. If the table is too wide, each row is split:
+ * the cells of the `isLong` columns come first, and the other cells follow on a new line. Words are never split.
  */
 export function narrowTable<Row>(
   all: readonly Column<Row>[],

@@ -141,7 +141,7 @@ function append(path: string, text: string): void {
   }
 }
 
-/** Opens the history to append to it. Makes the file if it does not exist; only the user may read a new file. */
+/** Opens the history file for appending. If it does not exist, creates it so that only its owner can read it. */
 function openOrMake(path: string): number {
   try {
     return openOwn(path, O_RDWR | O_APPEND);
@@ -168,7 +168,7 @@ function openOrMake(path: string): number {
   }
 }
 
-/** Opens an existing history. Throws when the path is a symbolic link, a pipe, or a file that another program made. */
+/** Opens an existing history file. Throws if the path is a symbolic link, a pipe, or a file that kvraft did not create. */
 function openOwn(path: string, flags: number): number {
   let file: number;
   try {

@@ -191,7 +191,8 @@ function escapeByte(byte: number): string {
 /** The length of the longest escape sequence for one byte, such as `\xff`. */
 const escapeBytesMax = 4;
 /**
- * For each byte value, its text inside quotes (`a`, `\n`, `\xff`), packed into a big-endian uint32 and padded with zeros.
+ * A lookup table: for each byte value, the text that stands for it in a quoted string, such as `a`, `\n` or `\xff`. Each
+ * text is padded with zeros to 4 bytes, and packed into a big-endian uint32.
  */
 const escapes = new Uint32Array(256);
 const escapeLengths = Uint8Array.from({ length: 256 }, (_, byte) => {

@@ -35,7 +35,10 @@ const lineHelp = [
   "",
 ].join("\n");
 
-/** Describes `exit` for the parser and the help. `ReplSession` handles the command itself. */
+/**
+ * The definition of the command `exit`, used only by the argument parser and the help. `ReplSession` executes `exit`
+ * directly.
+ */
 const exitCommand: Command = {
   name: "exit",
   aliases: ["quit"],

@@ -7,7 +7,7 @@ import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
 
-/** The file and the flags that configure a server. Environment variables can configure it, too. */
+/** The sources of a server's configuration, apart from environment variables: the file and the command-line flags. */
 export interface ServerSource {
   /** The path of the configuration file. Undefined when environment variables give the whole configuration. */
   readonly path: string | undefined;

@@ -171,8 +171,9 @@ async function runServer(
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);
-    // A wrong setup gives exit status 2, even if the server notices it only after the start. There are two such faults.
-    // IDENTITY: the data folder does not match the cluster. LEVEL: the cluster needs a newer version of kvraft.
+    // Two faults mean a wrong setup, and give exit status 2 even if the server notices them only after it has started:
+    // - IDENTITY: the data folder does not match the cluster.
+    // - LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
   } finally {
     stopRequest.unlisten();
@@ -196,7 +197,10 @@ async function serveHttp(
   }
 }
 
-/** Stops the server on a signal, or with --exit-with-stdin when stdin closes. During the start, a stop waits for its end. */
+/**
+ * Stops the server on a signal, or when stdin closes if --exit-with-stdin is given. If that happens while the server is
+ * still starting, the server is stopped after it has started.
+ */
 class StopRequest {
   readonly #log: (level: LogLevel, line: string) => void;
   readonly #reload: ServerReload | undefined;

@@ -103,7 +103,7 @@ async function saveRunning(
   let backup: Backup | undefined;
   const { saveSnapshot } = await import("../../backup/save.ts");
   const { checkNewFile } = await import("../../env/tables/sqlite-backup.ts");
-  // Fails at once when the file already exists, before any server is asked.
+  // If the file already exists, fail now, before contacting a server.
   checkNewFile(path);
   await withClient(context, call.settings, async (client) => {
     const open = () => client.snapshot({ fresh: true, ...(server && { from: server }) });

@@ -85,8 +85,8 @@ function statusOf(nodes: readonly NodeStatus[]): number {
 }
 
 /**
- * Formats the table of `kvraft status`. Keep the word "leader" out of each column's `meaning`: it is printed too, and
- * `kvraft status | grep leader` should find only the leader's row.
+ * Formats the table of `kvraft status`. Do not use the word "leader" in a column's `meaning`: that text is printed below the
+ * table, and `kvraft status | grep leader` should find only the leader's row.
  */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];

@@ -113,7 +113,8 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // `argumentsMin` of a condition does not count the key, because a range can replace the key. Without a range, add 1.
+    // A condition needs either a key or a range. Its `argumentsMin` does not count the key, so require one more argument if
+    // no range is given.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)

@@ -85,7 +85,8 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // A missing `active` means false in the leader's list, and unknown in other lists. Only the leader's list has `match`.
+  // Decide whether `isActive` is known. If the leader made this list, a missing `active` means false. If another node made
+  // it, a missing `active` means unknown. Only the leader sends `match`, so that field tells the two cases apart.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

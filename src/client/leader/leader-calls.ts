@@ -44,7 +44,8 @@ export class LeaderCalls {
 
   /**
    * Retries a request until the leader answers or `limitMs` has passed. Resolves with the answer and the connection on which
-   * it arrived, or rejects with a KVError. It also rejects if a key is missing. To read a key, use `start` instead.
+   * it arrived, or rejects with a KVError. The answer "no such key" also counts as an error here. So to read a key that may
+   * not exist, use `start` instead.
    */
   call<T>(
     request: LeaderRequest<T>,

@@ -16,14 +16,14 @@ const backOffMaxMs = 100;
  */
 const fewEnds = 3;
 /**
- * How many times the search asks each member while members reply but none leads, as during an election. After that, the
- * client's member list may be outdated. So the search also asks the known servers that are not on that list.
+ * For how many rounds the leader search asks only the members, if they reply but none of them leads (as during an election).
+ * After these rounds it also asks the other known servers, because the client's member list may be outdated.
  */
 const memberRoundsMax = 4;
 
 /**
- * While another member forwards its requests (a detour), the client tries to connect to the leader directly once per this
- * many answers.
+ * While the client reaches the leader only through a member that forwards the requests (a "detour"), it tries to connect to
+ * the leader directly after every this many answers.
  */
 const detourAnswersPerDial = 64;
 /**
@@ -158,7 +158,10 @@ export class LeaderSearch {
     for (const end of others) if (!kept.includes(end)) void end.close();
   }
 
-  /** Call this after any reply from the server `end`. If that server has sent a new member list, the client reads it. */
+  /**
+   * Call this after any reply from the server `end`. If that server has sent a new member list, this method updates the
+   * client's list of servers.
+   */
   heard(end: ClientEnd): void {
     this.#learnFrom(end);
   }
@@ -182,8 +185,8 @@ export class LeaderSearch {
    * `timeoutMs` is the time limit that the request had. There are two special cases:
    *
    * - The connection to `end` is not ready yet. The retry prefers a connected server, while `end` goes on connecting.
-   * - `end` is connected, and the request timed out with less than half the usual time limit. The retry goes to the same
-   *   server, because a healthy but distant leader may need more time.
+   * - `end` is connected and the request timed out, but `timeoutMs` was less than half the usual limit. The retry goes to
+   *   the same server, because a healthy but distant leader may need more time.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
     const { leader, isLate, isDialling = false, code, text = "it does not lead" } = failure;
@@ -206,7 +209,8 @@ export class LeaderSearch {
         this.#at = this.#next();
         if (isDialling) this.#passUnconnected();
       }
-      // A quick failure after a timeout suggests that the network works again. So reset the backoff.
+      // Reset the backoff if the previous attempt timed out, but this one failed quickly. That suggests that the network
+      // works again.
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
@@ -227,9 +231,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Returns an error text if `failsFast` is set and the port of every server was found closed. The request must then give
-   * up. In that case, this method also forgets the failures, so that the next request tries all servers again. Otherwise
-   * returns undefined. Call it after `failed`.
+   * Implements the client option `failFast`. Call it after `failed`. If the option is set and the port of every server was
+   * found closed, returns an error text, and the request must give up. It then also forgets the failures, so that the next
+   * request tries all servers again. Otherwise returns undefined.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -241,8 +245,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Ends the detour if the connection to `leader` is ready. Otherwise tries to connect to `leader` once per
-   * `detourAnswersPerDial` answers. Runs after each answer that another member has forwarded.
+   * Tries to switch back to sending requests directly to `leader`. Called after each answer that came through a forwarding
+   * member. If the connection to `leader` is ready, switches now. Otherwise dials `leader` once per `detourAnswersPerDial`
+   * answers.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -254,8 +259,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Returns the pause before the next attempt, in ms. With more than `fewEnds` servers the pause is shorter. Otherwise
-   * a client with a long list of mostly dead servers would need much time to find one that works.
+   * Returns the pause before the next attempt to find the leader, in ms. It doubles with each round, up to a limit. With
+   * more than `fewEnds` servers, the pause is shortened, so that a long list of mostly dead servers does not make the search
+   * slow.
    */
   #backOffMs(rounds: number): number {
     const waitMs = Math.min(backOffMaxMs, backOffMinMs * 2 ** Math.min(rounds, 8));
@@ -313,8 +319,8 @@ export class LeaderSearch {
     if (this.isPinned || servers === "" || servers === this.#toldMembers.get(end)) return;
     this.#toldMembers.set(end, servers);
     const addresses = servers.split(" ").flatMap((text) => parseAddress(text) ?? []);
-    // If a newer member list has already arrived from another server, keep that list. Then `addresses` may be outdated, so
-    // only remember them as extra servers to try.
+    // `addresses` may be outdated if another server has sent its member list more recently. In that case, keep the newer
+    // list, and only add `addresses` to the servers to try.
     if (end.serversAtMs < this.#membersAtMs) for (const address of addresses) this.#placeOf(address);
     else {
       this.#membersAtMs = end.serversAtMs;

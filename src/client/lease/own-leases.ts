@@ -8,14 +8,14 @@ import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
 /**
- * The longest time that a grant may take, as a fraction of the lease's time to live. The client counts the time to live
- * from its request, so after a slower grant the first renewal could come too late. The client then revokes the lease and
- * requests a new one.
+ * The longest time that a request for a new lease (a grant) may take, as a fraction of the lease's time to live. If it takes
+ * longer, the client revokes the lease and requests a new one. The reason: the client counts the time to live from when it
+ * sent the request, so its first renewal could come too late.
  */
 const grantShareMax = 0.7;
 /**
- * The client gives up after this many grants that were too slow (see `grantShareMax`). A Raft election can explain one slow
- * grant, but several mean that the time to live is too short.
+ * The client gives up after this many lease grants that took too long (see `grantShareMax`). A Raft election can explain one
+ * slow grant. Several slow grants mean that the lease's time to live is too short for this cluster.
  */
 const slowGrantsMax = 3;
 /**
@@ -41,7 +41,10 @@ export class OwnLeases {
     this.#renewals = new Renewals(core);
   }
 
-  /** Creates a lease and keeps renewing it. `grant` gets a new id, and must create that lease on the servers. */
+  /**
+   * Creates a lease and keeps renewing it. This method generates a new lease id and passes it to the callback `grant`, which
+   * must create the lease on the servers.
+   */
   async begin<Result>(
     options: LeaseOptions,
     grant: (id: string, options: CallOptions) => Promise<Result>,
@@ -72,10 +75,10 @@ export class OwnLeases {
   }
 
   /**
-   * Waits up to `abandonMsMax` for `revocation`. Ignores a failed revocation, because the lease expires anyway.
+   * Waits up to `abandonMsMax` ms for `revocation`. Ignores a failed revocation, because the lease expires anyway.
    *
-   * A failed call uses this method when it revokes the lease that it has created. If the call rejected at once, the program
-   * might close the client, which would cancel the revocation.
+   * A call that fails after it has created a lease revokes that lease, and waits here before it rejects. Without the wait,
+   * the program might close the client at once, which would cancel the revocation.
    */
   awaitBriefly(revocation: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {

@@ -16,7 +16,7 @@ interface Group {
   timer: Timer | undefined;
 }
 
-/** Renews the leases of one client until they are lost. One request renews up to `renewalsMax` leases. */
+/** Renews each lease of one client periodically, until that lease ends. One request renews up to `renewalsMax` leases. */
 export class Renewals {
   readonly #core: ClientCore;
   /** The leases, grouped by their renewal interval in ms. No group is empty. */

@@ -88,7 +88,8 @@ export class Acquisition {
     let lock: Lock | undefined;
     try {
       const revision = place.isAlone ? place.fence : await this.#awaitTurn(place);
-      // The process may have been suspended since it learned that it holds the lock. Check that the lease is still valid.
+      // Check that the lease is still valid. This process may have been suspended after it got the lock, and the lease may
+      // have expired meanwhile.
       if (revision !== undefined && !place.lease.lost.aborted) lock = this.#hold(place, revision);
       return lock;
     } finally {
@@ -100,8 +101,8 @@ export class Acquisition {
    * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` is true, the
    * queue was empty before.
    *
-   * The transaction does not read the other waiters' keys. The servers save only small results for retries, so a retry
-   * might not get a long list back.
+   * The transaction does not also return the other waiters' keys. The servers answer a retried write with its saved result,
+   * and they save only small results. So a long list of keys could be missing after a retry.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -114,8 +115,9 @@ export class Acquisition {
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
       const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
-      // Becomes true if no other client held the lock or waited for it. After a retry, the servers may no longer have the
-      // result, and this stays false. That is safe: the client then reads the lock's queue to see whether it is first.
+      // `isAlone` becomes true if no other client held the lock or waited for it. After a retry, the servers may no longer
+      // have the transaction's result, and `isAlone` stays false. That is safe: the client then reads the lock's queue to
+      // see whether it is first.
       let isAlone = false;
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         isAlone = payload.u8() === 1;
@@ -148,8 +150,8 @@ export class Acquisition {
       const at = records.findIndex(({ created }) => created === fence);
       if (at <= 0) return at === 0 ? revision : undefined;
       this.#isWaiting = true;
-      // Wait until the client just ahead leaves the queue. That client may have given up without ever holding the lock. So
-      // the lock may still be taken, and the loop must read the queue again.
+      // Wait until the client directly ahead of this one leaves the queue. The loop then reads the queue again, because the
+      // lock may still be taken: that client may have stopped waiting without ever holding the lock.
       await this.#step(lease.lost, ({ signal }) =>
         this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
       );

@@ -44,7 +44,10 @@ export class LockQueue {
     return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
   }
 
-  /** Returns the keys of the queue, the holder first, and the revision at which they were read. */
+  /**
+   * Returns the records of all keys in the lock's queue, and the revision at which they were read. The oldest key comes
+   * first: it holds the lock.
+   */
   async read(options: CallOptions): Promise<{ records: ScannedRecord[]; revision: number }> {
     const scan = this.#client.scan({ ...options, prefix: this.prefix });
     const records: ScannedRecord[] = [];
@@ -64,8 +67,9 @@ export class LockQueue {
   }
 
   /**
-   * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. A slow reader
-   * can miss changes, because the servers discard old history. That reader gets the current holder next.
+   * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. A caller that
+   * iterates slowly can miss changes, because the servers discard old history. The iteration then continues with the current
+   * holder.
    */
   async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     let told: { readonly first: ScannedRecord | undefined } | undefined;

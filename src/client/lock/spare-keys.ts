@@ -2,12 +2,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
- * After this many uses of one lock, the client reuses its old keys. Each use creates and deletes a key, and many different
- * deleted keys make the lock slow.
+ * After a client has acquired the same lock this many times, it reuses its old keys in the lock's queue. Otherwise each
+ * acquisition would leave one more deleted key, and every read of the queue must scan past all of them.
  */
 const newKeysMax = 8;
 /**
- * To limit memory, `SpareKeys` tracks only the `locksMax` most recently used locks, with up to `keysPerLockMax` keys each.
+ * Limits the memory of `SpareKeys`, the pool of reusable lock keys. It tracks only this many locks (the most recently used),
+ * and keeps up to `keysPerLockMax` keys for each.
  */
 const locksMax = 1024;
 const keysPerLockMax = 64;
@@ -27,8 +28,8 @@ export class SpareKeys {
   }
 
   /**
-   * Call this once after each use of the lock `name`. If the client uses that lock often, the pool keeps `key` for a later
-   * use. The servers must already have confirmed that the key's lease has ended.
+   * Returns `key` to the pool. Call this once after each use of the lock `name`, when the servers have confirmed that the
+   * key's lease has ended. The pool keeps the key for reuse only if the client uses that lock often.
    */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];

@@ -12,11 +12,11 @@ import { transactionOf } from "../writes/compound-writes.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It grants the same lease twice, so the write
- * fails with the status `ErrLeaseExists`.
+ * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It fails on purpose: it grants the same lease
+ * twice, which gives the status `ErrLeaseExists`.
  *
- * An empty branch would give the status OK. After a retry the client may get only the status, and would think that the
- * write was applied.
+ * The status alone must show that the lock was lost, because after a retry the client may get only the status. An empty
+ * branch would give OK, and the client would think that the write was applied.
  */
 const failure = [grant, grant];
 

@@ -44,7 +44,7 @@ export interface VersionsOptions extends ReadOptions {
   readonly limit?: number;
 }
 
-/** How the pages of a read are decoded. */
+/** Says how to decode each page of a read whose result arrives in several pages, such as a scan. */
 export interface PagedRead<Row> {
   /** The name of the call in error messages, for example "scan". */
   readonly name: string;

@@ -160,7 +160,7 @@ export class ReadWindow {
     return this.#add(new PageRead(request, this.#clock.monotonicMs(), this), request.timeoutMs);
   }
 
-  /** Rejects a read that the program does not need any more. */
+  /** Rejects a read that the caller has aborted. */
   abort(read: AbortableRead): void {
     if (read.call !== undefined) read.call.abort();
     else if (read.isListed) this.#giveUp(read as Read<unknown>, "Aborted", "the call was aborted");

@@ -17,7 +17,7 @@ export interface StaleOptions extends CallOptions {
 
 /** The result of `getStale`: a value from one server's local data, which may lack the newest writes. */
 export interface Stale<T> {
-  /** Undefined when the key does not exist in the state of the server. */
+  /** The key's value, or undefined if the answering server does not have the key. */
   readonly value: T | undefined;
   /**
    * The server's data was at most this many ms out of date. Undefined when the server has had no contact with a leader

@@ -49,8 +49,9 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // After an anonymous login, log in again before each request that lists users: authentication may be on by now. Other
-    // requests would then fail with `ErrUnauthenticated` and cause a new login, but this one also works anonymously.
+    // If the last login was anonymous, log in again before a request that lists users, because authentication may have been
+    // enabled since. Other requests detect that change: they fail with `ErrUnauthenticated`, which causes a new login. But
+    // listing users also succeeds anonymously.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -67,9 +68,10 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // The server demands a login, so log in again and resend the call. If the last login was as a user, do this only once.
-    // An anonymous login can succeed on a server that does not know yet that authentication is enabled. After such a login,
-    // keep resending until this attempt times out. The client then tries another server.
+    // The server demands a login, so log in again and resend the call. How often depends on the last login:
+    // - As a user: resend only once.
+    // - Anonymous: resend until this attempt times out, and the client tries another server. The server that accepted the
+    //   anonymous login may not know yet that authentication is enabled.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
@@ -100,8 +102,8 @@ export class ConnectionLogin implements CallGate {
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // The reply is malformed, or has a status that makes no sense for a login. Do not return it: each call that waits for
-    // this login would take it as its own reply.
+    // The reply is malformed, or has a status that makes no sense for a login. Return a failure instead of `result`. The
+    // calls that wait for this login get the returned value, and would mistake `result` for the reply to their own request.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -38,13 +38,13 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
   /**
-   * The watches without a start revision, grouped by their timeout in ms. They wait here until the client asks the leader
-   * for the current revision, with one request for each group.
+   * The new watches that have no start revision, grouped by their timeout in ms. Such a watch starts after the current
+   * revision. It waits here until the client asks the leader for that revision, with one request per group.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
   /**
-   * The watches that are interrupted by a server failure, and have told the program so through its `onDelay` callback. When
-   * a server works again, each one calls `onDelay(undefined)` to report that the delay is over.
+   * The watches that a server failure has interrupted, and that have reported this to the application through its `onDelay`
+   * callback. When a server works again, each of them calls `onDelay(undefined)` to report that the delay is over.
    */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
@@ -158,7 +158,10 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     this.#pause = this.#core.env.clock.after(isRoundOver ? roundPauseMs : 0, () => this.#connect());
   }
 
-  /** Calls `onDelay` later. It is application code: it could throw, or close the client in the middle of an operation. */
+  /**
+   * Schedules a call of the watch's `onDelay` callback. A direct call would be unsafe: the callback is application code, and
+   * could throw, or close the client in the middle of an operation.
+   */
   #tellDelay(watch: OpenWatch, reason: string | undefined): void {
     const { onDelay } = watch.options;
     if (onDelay !== undefined) this.#core.env.clock.soon(() => watch.isEnded || onDelay(reason));
@@ -178,8 +181,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   /**
-   * Sends a test request, and ends `watch` if the request finds that no server listens. This implements the option
-   * `failFast` for a new watch. Does not end a watch that has started in the meantime.
+   * Implements the option `failFast` for a new watch. Sends a test request, and ends `watch` with the error `Unreachable` if
+   * no server is listening. Does not end a watch that has started in the meantime.
    */
   #endAtClosedPorts(watch: OpenWatch, timeoutMs: number): void {
     this.#core.calls.call(presentRevision, timeoutMs).catch((error: unknown) => {

@@ -115,7 +115,10 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
 
   // ---- called by ClientWatches ----
 
-  /** Continues the watch on a new connection. If a revision has arrived only in part, it is dropped and fetched again. */
+  /**
+   * Continues the watch on a new connection. If only some events of a revision have arrived, drops them, so that the whole
+   * revision is fetched again.
+   */
   reopen(): void {
     this.#state = "unopened";
     this.#part = [];

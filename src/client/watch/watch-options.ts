@@ -60,7 +60,8 @@ export function selectionOf(options: WatchOptions): Selection {
 
 function watchedRange(options: FollowOptions): KeyRange {
   const range = rangeOf(options);
-  // Below, `"key" in options` makes an accidental `{key: undefined}` throw, instead of watching all keys.
+  // The code below tests `"key" in options`, not `options.key !== undefined`. So an accidental `{key: undefined}` makes
+  // `keyOf` throw, instead of watching all keys.
   const isRange = (options.prefix ?? options.start ?? options.end) !== undefined;
   if (isRange && options.key !== undefined)
     throw new TypeError("Cannot watch a key and a range at once: give key, or prefix, start and end");

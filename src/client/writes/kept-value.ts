@@ -11,14 +11,18 @@ import { type KeyRecord, withRemainingTime } from "../remaining-time.ts";
 const smallBytes = 4096;
 
 /**
- * Returns a copy of `value`, which is a view into the receive buffer `source` and would keep that whole buffer in memory.
- * Returns `value` itself if it is large and fills at least half of the buffer, because a copy would save little.
+ * Returns a copy of `value` that the caller can keep. `value` is a view into the receive buffer `source`, so keeping `value`
+ * itself would keep that whole buffer in memory. Exception: if `value` is large and fills at least half of the buffer, it is
+ * returned without a copy, because a copy would save little.
  */
 export function keptValue(value: Bytes, source: Bytes): Bytes {
   return value.length <= smallBytes ? copyBytes(value) : ownedBytes(value, source);
 }
 
-/** Reads a byte string. Copies it as `keptValue` does, so that it does not keep a much larger receive buffer alive. */
+/**
+ * Reads a byte string. Returns a copy, because a view would keep the whole receive buffer in memory. Returns a view only for
+ * a large string that fills at least half of that buffer.
+ */
 export function readKept(payload: ByteReader): Bytes {
   const { source } = payload;
   const length = payload.skip();
@@ -39,8 +43,8 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
 }
 
 /**
- * Returns `record` with its value copied as `keptValue` does, so that the record does not keep a much larger receive buffer
- * (`source`) in memory.
+ * Returns `record` with a copy of its value, because a view would keep the whole receive buffer (`source`) in memory. A
+ * large value that fills at least half of that buffer is not copied.
  */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };

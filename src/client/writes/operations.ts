@@ -81,8 +81,8 @@ export const operations = {
   },
 
   /**
-   * Runs a transaction inside of another one. Make the inner one with `client.transaction()`, and do not await it. Its
-   * conditions see the state before the outer transaction.
+   * Runs a transaction inside another one. Make the inner one with `client.transaction()`, and do not await it. The inner
+   * conditions are tested against the state from before the outer transaction, so they do not see its changes.
    */
   transaction<Result>(inner: ReadyTransaction<Result>): Operation<Result> {
     if (!(inner instanceof ReadyTransaction))

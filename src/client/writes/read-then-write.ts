@@ -148,8 +148,9 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Do not add an `else` branch that reads the key's new value: the result could become large, and the servers save only
-    // small results for retries. After a lost reply, the client's retry could then not find out whether the write happened.
+    // Do not add an `else` branch that reads the key's new value: the transaction's result could become large. The servers
+    // keep only small results to answer retries. So if the reply were lost, a retry could not find out whether the write
+    // happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,

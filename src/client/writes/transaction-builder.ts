@@ -98,8 +98,8 @@ export class ConditionalTransaction {
 }
 
 /**
- * A transaction that can run. `await` runs it, and so does `run`. It runs only once: a second `await` gets the same
- * result.
+ * A complete transaction that is ready to be sent. To run it, `await` it or call `run`. It runs only once: a second `await`
+ * gets the same result.
  */
 export class ReadyTransaction<Result> implements PromiseLike<Result> {
   protected readonly parts: Parts;

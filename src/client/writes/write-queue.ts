@@ -235,7 +235,7 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // A failure from an older round needs no retry: each new round resends all writes anyway.
+    // Do not retry if this attempt belongs to an older round. A newer round has begun, and each round resends all writes.
     if (round !== this.#round) return;
     // Error messages quote `#lastFailure`. An attempt with very little time can time out even on a healthy server. Such a
     // timeout explains nothing, so record it only if no other failure is known.
@@ -285,8 +285,9 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // A new session carries its creation time, which the client estimates on the cluster's clock. The leader has refused
-    // that time, so forget the estimate. If the refusal lacks the correct time, reconnect to get it from the handshake.
+    // The leader has refused to open a new session because of the session's creation time. The client had estimated that
+    // time on the cluster's lease clock, so forget the estimate. If the refusal does not include the correct time,
+    // reconnect: the handshake includes it.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -301,9 +302,9 @@ export class WriteQueue {
       if (!write.isAbandoned) write.reject(new KVError("refused", failure.code, failure.text));
       return this.#renew(session, write.sequence);
     }
-    // The server refused this attempt, but the write may still be in the log, because the client has sent it before.
-    // For example, it may have reached a server with higher limits. So reject the write with the outcome `unknown`.
-    // Do the same for every other write of this session that may have been applied.
+    // The server refused this attempt, but an earlier attempt may have put the write into the log, for example on a server
+    // with higher limits. So reject the write with the outcome `unknown`. Do the same for every other write of this session
+    // that may have been applied.
     giveUp(write, failure.code, failure.text);
     for (const other of this.#queue) {
       if (other.session !== session || !mayBeApplied(other)) continue;
@@ -372,8 +373,9 @@ export class WriteQueue {
   }
 
   /**
-   * Rejects a write's promise. If the write may have reached the Raft log, the client still keeps sending it. The servers
-   * apply a session's writes strictly in order, so one missing write would block all later ones.
+   * Rejects a write's promise. If the write may have reached the Raft log, it stays in the queue and the client keeps
+   * sending it. The reason: the servers apply a session's writes strictly in order, so one missing write would block all
+   * later ones.
    */
   #end(write: Write, code: string, why: string): void {
     giveUp(write, code, why);

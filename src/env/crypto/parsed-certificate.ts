@@ -59,7 +59,7 @@ export class ParsedCertificate implements Certificate {
   }
 }
 
-/** Returns the PEM blocks with this label, such as `CERTIFICATE`. Returns none if one of them is cut off. */
+/** Returns the PEM blocks with this label, such as `CERTIFICATE`. Returns an empty array if any of them is truncated. */
 export function pemBlocks(text: string, label: string): string[] {
   const blocks = text.match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, "g")) ?? [];
   return blocks.length === text.split(`-----BEGIN ${label}-----`).length - 1 ? blocks : [];

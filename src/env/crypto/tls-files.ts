@@ -36,8 +36,9 @@ export class TlsFiles implements ReloadableTls {
   #revoked: Buffer | undefined;
 
   /**
-   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of the local
-   * certificate, also after a reload. It returns an error text, or undefined to accept the certificate.
+   * Loads the PEM files. Throws a KvraftError (CONFIG) if one is unusable. `problemOf` is an extra check of this side's own
+   * certificate, which runs now and whenever `reload` loads changed files. It returns an error text, or undefined to accept
+   * the certificate.
    */
   constructor(sources: TlsSources, problemOf: (own: Certificate) => string | undefined = () => undefined) {
     this.sources = sources;
@@ -73,8 +74,8 @@ export class TlsFiles implements ReloadableTls {
     if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
     const authorities = this.context.authorities as readonly ParsedCertificate[];
     if (!authorities.some((authority) => x509.checkIssued(authority.x509))) return true;
-    // Instead of parsing the revocation lists, search their bytes for the certificate's serial number. A false match is
-    // harmless: it only forces a reconnect.
+    // Check whether the certificate is revoked. Instead of parsing the revocation lists, search their bytes for its serial
+    // number. A false match is harmless: it only forces a reconnect.
     this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
     const digits = x509.serialNumber;
     return this.#revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex"));

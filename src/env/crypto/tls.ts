@@ -15,8 +15,9 @@ export interface Certificate {
   /** Whether the certificate may be used as a TLS server certificate. */
   readonly isForServers: boolean;
   /**
-   * Whether a member may use the certificate. It must name a host, and list both usages, serverAuth and clientAuth. A
-   * certificate that lists no usage does not count, because many tools make the certificates of clients that way.
+   * Whether a cluster member may use the certificate as its own. The certificate must name a host, and list both extended
+   * key usages, serverAuth and clientAuth. A certificate that lists no usage is not accepted, because many tools create
+   * client certificates that way.
    */
   readonly isForMembers: boolean;
   /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */

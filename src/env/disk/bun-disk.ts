@@ -18,8 +18,8 @@ export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // If `path` already existed, its creator may have crashed before syncing the parent folder. So sync the parent anyway.
-    // Skip the sync only if `path` existed and the parent is unreadable: that parent probably belongs to another user.
+    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before that
+    // sync. The exception is an existing `path` with an unreadable parent, which probably belongs to another OS user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -68,7 +68,8 @@ export class BunDisk implements Disk {
     const descriptor = attempt(action, path, () => fs.openSync(path, openFlags[mode], 0o644));
     if (mode === "read") return new BunFile(path, descriptor, undefined);
     try {
-      // Open the O_DSYNC descriptor now instead of on first use, because a rename may make `path` invalid in the meantime.
+      // Open a second descriptor, with O_DSYNC, for durable writes. Do it now instead of on first use, because the file may
+      // have been renamed by then.
       const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
       const durable = attempt(action, path, () => fs.openSync(path, flags));
       return new BunFile(path, descriptor, durable);

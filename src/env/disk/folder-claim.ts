@@ -11,7 +11,10 @@ import { codeOf } from "../error-code.ts";
 import { BunDisk } from "./bun-disk.ts";
 import type { DiskLock } from "./disk.ts";
 
-/** A `BunDisk` that locks a folder twice on Linux: with a file lock, and with a socket that is named after the folder. */
+/**
+ * A `BunDisk` that takes two locks for a folder on Linux: a file lock, and a listening socket whose name identifies the
+ * folder.
+ */
 export class ClaimingDisk extends BunDisk {
   override lock(path: string): DiskLock | undefined {
     const lock = super.lock(path);
@@ -31,8 +34,8 @@ export class ClaimingDisk extends BunDisk {
         },
       };
     } catch (error) {
-      // Only EADDRINUSE means that the folder is in use. On other errors (a sandbox may forbid sockets), rely on the file
-      // lock.
+      // EADDRINUSE means that the socket exists already, so the folder is in use. After any other error (a sandbox may
+      // forbid sockets), continue with only the file lock.
       if (codeOf(error) !== "EADDRINUSE") return lock;
       lock.release();
       return undefined;

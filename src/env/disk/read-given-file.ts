@@ -7,7 +7,7 @@ import { kindOf } from "./file-kind.ts";
 /** An open file whose path a user has given. */
 export interface GivenFile {
   readonly descriptor: number;
-  /** The file's size in bytes when it was opened. 0 for a pipe from shell process substitution, `<(command)`. */
+  /** The file's size in bytes when it was opened. 0 if the file is a pipe, such as the shell creates for `<(command)`. */
   readonly bytes: number;
 }
 

@@ -5,11 +5,15 @@ import { codeOf } from "../error-code.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 
-/** How long a port may accept connections in one turn of the event loop. The value is Raft's default heartbeat interval. */
+/**
+ * The time, in ms, that a listening port may spend accepting connections in one turn of the event loop. It equals Raft's
+ * default heartbeat interval.
+ */
 const turnMsMax = 50;
 /**
- * A port may always accept this many connections in one turn, even if that takes longer than `turnMsMax`. Otherwise a slow
- * machine would reset the connections of ordinary clients.
+ * In one turn of the event loop, a port may always accept this many connections, even if that takes longer than `turnMsMax`.
+ * When a turn exceeds both limits, `BunAcceptor` reopens the port, which resets the waiting connections. Without this
+ * minimum, that would happen to ordinary clients on a slow machine.
  */
 const turnConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */
@@ -26,7 +30,8 @@ const retryMs = 100;
 export class BunAcceptor implements Acceptor {
   readonly port: number;
   /**
-   * The IP address on which the port is reopened. With a host name, reopening would block the event loop for a DNS lookup.
+   * The IP address that this port listens on. The port is reopened with this address and not with the host name, because a
+   * DNS lookup would block the event loop.
    */
   readonly #ip: string;
   readonly #accept: (socket: Socket) => SocketHandler;
@@ -80,7 +85,7 @@ export class BunAcceptor implements Acceptor {
     try {
       this.#listener = this.#listen(this.#ip, this.port);
     } catch {
-      // Another process has taken the port in this moment, or the machine has no file descriptor left.
+      // Listening failed, so try again later. Another process has just taken the port, or no file descriptor is free.
       this.#retry = setTimeout(() => this.#reopen(), retryMs);
     }
   }

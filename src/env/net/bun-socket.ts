@@ -137,8 +137,8 @@ export class BunSocket implements Socket {
         if (problem === undefined) this.#secured(context);
         else rejected(problem);
       };
-      // With `rejectUnauthorized`, Bun would disconnect before this server can send the reason. So `#problemOfDialler`
-      // checks the certificate instead.
+      // Turn off Bun's own certificate check (`rejectUnauthorized`), and let `#problemOfDialler` check the certificate. Bun
+      // would disconnect a rejected client before this server can tell it why.
       const rules = { requestCert: context.options.requestCert, rejectUnauthorized: false };
       this.#upgrade(context, rules, { isServer: true, initialData: first });
     };
@@ -212,7 +212,8 @@ export class BunSocket implements Socket {
   }
 
   onClose(error: Error | undefined): void {
-    // The handler may not exist yet, and it must not run inside a call such as `write`. In both cases, tell it later.
+    // Report the close later if the handler is not set yet, or if this event fired inside a call such as `write`
+    // (`#isInside`). The handler must not run during such a call.
     if (this.#isInside || this.#handler === undefined) setImmediate(() => this.#closed(error));
     else this.#closed(error);
   }

@@ -48,7 +48,10 @@ export interface Socket {
    *   error message, and must close the socket.
    */
   acceptTls?(context: TlsContext, rejected: (text: string) => void): void;
-  /** True for an in-memory connection from this process's HTTP server, which verifies client certificates itself. */
+  /**
+   * True for an in-memory connection from this process's HTTP server. The client certificate is not checked on such a
+   * connection, because the HTTP server does that check itself.
+   */
   readonly isInProcess?: boolean;
   /** Whether a TLS handshake has succeeded. */
   readonly isEncrypted?: boolean;

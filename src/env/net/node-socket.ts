@@ -51,8 +51,8 @@ export class NodeSocket implements Socket {
   }
 
   /**
-   * Upgrades the connection to TLS. Call it only inside the `accept` callback that you pass to `opened`. A later call is too
-   * late: the event listeners are then attached to the plain TCP socket.
+   * Upgrades the connection to TLS. Call it only inside the `accept` callback that you pass to `opened`. After that
+   * callback, `opened` attaches the event listeners, so a later upgrade would leave them on the plain TCP socket.
    */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;

@@ -1,7 +1,7 @@
 import { Resolver as DnsResolver } from "node:dns";
 import { readFileSync } from "node:fs";
 
-/** The timeout (ms) of one DNS query, and how often it is tried before the lookup fails. */
+/** The timeout of one DNS query, in ms. The lookup fails after `attemptsMax` attempts. */
 const answerMsMax = 1500;
 const attemptsMax = 2;
 /** Once a DNS lookup has IPv4 or IPv6 addresses, it waits at most this long (ms) for the other family. */

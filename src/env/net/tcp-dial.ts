@@ -127,7 +127,10 @@ export class TcpDial {
     else if (this.#attempts.size === 0) this.#reportFailure(this.#failure);
   }
 
-  /** Calls `#failed` in a later turn of the event loop, so that a caller's `catch` cannot hide a bug in that callback. */
+  /**
+   * Calls the callback `#failed` in a later turn of the event loop. If it ran directly and threw, a `catch` further up the
+   * stack could swallow the error and hide a bug.
+   */
   #reportFailure({ reason, kind }: Failed): void {
     this.#runtime.clock.soon(() => {
       if (this.#isOver) return;

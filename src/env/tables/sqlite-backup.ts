@@ -10,7 +10,8 @@ import { unpackerOf } from "../disk/compressed-file.ts";
 import { codeOf } from "../error-code.ts";
 
 /**
- * A key that a client wrote: its row in the backup's SQL table `kv`, plus `lease` and `expires` from the table `lifetimes`.
+ * One client key in a backup. `lease` and `expires` come from the SQL table `lifetimes`, and the other fields from the table
+ * `kv`.
  */
 export interface BackupRow {
   readonly key: Bytes;
@@ -167,8 +168,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Creates and locks the backup's `.part` file. Returns false if another process got to the file first. Retry in that case:
-   * the other process may only have been cleaning up after an interrupted backup.
+   * Creates and locks the backup's temporary `.part` file. Returns false if another process took the file first. The caller
+   * should then retry, because that process may only have been cleaning up after an interrupted backup.
    */
   #tryToBegin(): boolean {
     checkNewFile(this.#path);
@@ -198,7 +199,8 @@ export class SqliteBackupWriter {
     // has no old pages to save.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("PRAGMA synchronous=OFF");
-    // Keep the lock after the commit, until the file has its final name.
+    // Make SQLite keep its file lock after the commit, so that the backup stays locked until it is renamed to its final
+    // name.
     database.run("PRAGMA locking_mode=EXCLUSIVE");
     database.run("BEGIN EXCLUSIVE");
     if (!this.#isPartHere) throw inUse(this.#partPath);
@@ -282,7 +284,7 @@ export class SqliteBackupReader {
     const status = this.#attempt(() => fs.statSync(path, { throwIfNoEntry: false }));
     if (status === undefined)
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${path}": there is no such file`);
-    // A read from a named pipe could wait for ever.
+    // Accept only a regular file: reading from a named pipe, for example, could block for ever.
     if (!status.isFile())
       throw new KvraftError("NOT_FOUND", `Cannot read the backup "${path}": it is not an ordinary file`);
     const unpacker = this.#attempt(() => unpackerOf(path));
@@ -342,7 +344,7 @@ export class SqliteBackupReader {
     );
   }
 
-  /** Returns all rows of the table `state` in the order of their keys. */
+  /** Returns the store's internal rows, such as leases, in key order. The backup keeps them in its SQL table `state`. */
   otherRows(): Iterable<Unchecked<OtherRow>> {
     return this.#hasLaterTables ? this.#select("SELECT key AS storeKey, value FROM state ORDER BY key") : [];
   }
@@ -423,7 +425,8 @@ function removeLeftPart(path: string, status: fs.Stats): void {
     // Delete `path` only if it is still the locked file. Another process may have created a new one there.
     else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
-    // If another process has already deleted the file, the work is done. Then ignore all errors except a KvraftError.
+    // If `path` no longer leads to the opened file, another process has removed that file, and nothing is left to do. So
+    // ignore the error in that case, unless it is a KvraftError.
     if (isAt(path, descriptor) || error instanceof KvraftError) throw error;
   } finally {
     database?.close(true);
@@ -447,7 +450,7 @@ function openIfThere(path: string): number | undefined {
 function tryToLock(database: Database): "locked" | "taken" | "damaged" {
   try {
     database.run(lockPatience);
-    // Create no journal file: a concurrent backup to the same path would see it and fail with EXISTS.
+    // Keep SQLite's journal in memory. A concurrent backup to the same path would see a journal file and fail with EXISTS.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("BEGIN EXCLUSIVE");
     return "locked";

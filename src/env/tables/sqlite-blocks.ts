@@ -78,7 +78,8 @@ export class SqliteBlocks {
     const leaves = this.#leaves;
     const lastBlocks = this.#lastBlocks;
     const page = leaves[leaf]!;
-    // Usually each page has one block, and the next block is on the next page. Read such pages together.
+    // Count how many of the wanted blocks lie on consecutive pages, one block per page, to fetch them with a single read.
+    // This is the usual layout.
     let count = 1;
     while (
       count < most &&

@@ -35,8 +35,9 @@ const syncEveryBytes = 1024 * 1024;
  * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are
  * outside the JavaScript heap, so the collector would otherwise run too late.
  *
- * The thread does not wait for the collection: that would add 2.5 us to each `get()` of the store. The collection finishes
- * only between turns of the event loop. So a long synchronous loop of reads frees no memory.
+ * The collection is asynchronous, because a synchronous one would add 2.5 us to the average `get()` of the store. An
+ * asynchronous collection finishes only between turns of the event loop. So no memory is freed during a long synchronous
+ * loop of reads.
  */
 const collectEveryBytes = 32 * 1024 * 1024;
 let uncollectedBytes = 0;

@@ -1,4 +1,4 @@
-/** The zstd compression of the runtime. The same input always gives the same output, so the simulator uses it, too. */
+/** Wraps the runtime's built-in zstd compression. It is deterministic, so the simulator can use it too. */
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
 import { messageOf } from "../../lib/error.ts";

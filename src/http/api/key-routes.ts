@@ -93,9 +93,9 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // This nested transaction tests whether the key is new, because a new key gets status 201. Do not ask the put for the
-  // key's previous record instead: the servers keep each result for retries, and a result with a record may be too large to
-  // keep.
+  // A put that creates the key gets HTTP status 201, so this nested transaction tests whether the key is new. Asking the put
+  // for the key's previous record would tell that too. But the servers keep each result for retries, and a result with a
+  // record may be too large to keep.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client

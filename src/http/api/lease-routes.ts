@@ -82,7 +82,10 @@ function noLease(): never {
   throw new HttpError(404, "ErrNoLease", "The lease has expired, was revoked, or never existed", "done");
 }
 
-/** `listLocks` examines at most this many leases, because each can cost two reads. */
+/**
+ * `listLocks` examines at most this many leases, because a lease can cost two reads: one for its keys, and one for the queue
+ * of its lock.
+ */
 const searchedLeasesMax = 1_000;
 /** The length of the suffix after the name in a lock's key: a slash and 16 hex digits (client/lock/lock-queue.ts). */
 const suffixBytes = 17;

@@ -6,7 +6,10 @@ import type { ApiCall } from "./route.ts";
 /** About how many bytes of memory a row takes besides its key and its value. */
 const rowBytes = 100;
 
-/** Collects one page of a list response, up to a row limit and a size limit. Rows count against the HTTP memory limit. */
+/**
+ * Collects one page of a list response, up to a row limit and a size limit. The memory of the collected rows counts toward
+ * the memory limit of the HTTP connections.
+ */
 export class ListPage<Row> {
   readonly rows: Row[] = [];
   readonly rowsMax: number;

@@ -36,7 +36,10 @@ const encoded = new WeakMap<WatchUpdate, Bytes>();
 class EventStream {
   readonly #call: ApiCall;
   readonly #watch: Watch;
-  /** How many events of the stream's first revision the client already has. Above 0 if it reconnected within a revision. */
+  /**
+   * How many events of the first revision in this stream the client already has. It is above 0 if the client has reconnected
+   * after it received some events of that revision.
+   */
   readonly #received: number;
   #keepAlive: Timer | undefined;
   #patience: Timer | undefined;
@@ -70,8 +73,9 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // After a reconnect, the client resumes from the last event id, so an id must not lie before this stream's start
-    // (`firstId`). If a lagging server reports an older revision, the progress event gets `firstId` as its id.
+    // A progress event normally has its revision as its id. But a lagging server may report a revision from before the start
+    // of this stream. Then use the start (`firstId`) as the id. A client resumes from the last id after a reconnect, so an
+    // older id would repeat events.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

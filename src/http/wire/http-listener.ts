@@ -38,7 +38,8 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * How many more calls of `#closeOverdue` force a garbage collection. Set when the connections have released much memory.
+   * The number of garbage collections still to force, one per call of `#closeOverdue`. It is set each time the connections
+   * have freed a lot of memory.
    */
   #collections = 0;
   #isClosing = false;
@@ -94,7 +95,8 @@ export class HttpListener implements StreamOwner {
   }
 
   /**
-   * At the connection limit, closes the connection that has been silent longest, so that idle ones cannot block new ones.
+   * Called at the connection limit. Closes the connection that has waited longest for its client, so that idle connections
+   * cannot keep new clients out.
    */
   #makeRoom(newest: SocketStream): void {
     let quietest = newest;
@@ -105,7 +107,8 @@ export class HttpListener implements StreamOwner {
   async #serve(stream: SocketStream): Promise<void> {
     while (await this.#exchange(stream)) {
       if (stream.input.length > 0) continue;
-      // Wait for the next request. If the client half-closes instead, close gracefully, so that it gets the last response.
+      // Wait for the next request. If the client closes its side of the connection instead, close gracefully, so that the
+      // client still receives the last response.
       await stream.more(this.clock.monotonicMs() + idleMsMax).catch(() => stream.finish());
     }
     await stream.finish();

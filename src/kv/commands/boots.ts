@@ -12,8 +12,9 @@ import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
 /**
- * Writes to the replicated state which starts of servers (boots) the leader has accepted. Each data folder also lists its
- * own starts. If a folder lacks a recorded start, it is a copy or was rolled back.
+ * A command that records in the replicated state which boots (starts of a server's process) the leader has accepted. Each
+ * data folder also lists its own boots. If that list lacks a boot that the cluster has recorded for the node, the folder is
+ * a copy or was rolled back.
  */
 export class BootsCommand extends CommandHead {
   readonly type = "boots";

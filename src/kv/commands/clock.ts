@@ -1,12 +1,15 @@
-/** The body of a `clock` command is `wallMs`, a varint. Only a leader proposes this command, never in a session. */
+/**
+ * The format of the `clock` command: its body is `wallMs`, a varint. Only a leader proposes this command, so it never
+ * belongs to a client session.
+ */
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead, checkTime } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
 /**
- * Sets the wall time that all members share. Between two `clock` commands, the wall time advances with the lease clock (the
- * clock by which leases expire).
+ * Sets the wall-clock time that all members share. Between two `clock` commands, this time advances by as many ms as the
+ * cluster's lease clock (the clock by which leases expire).
  */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";

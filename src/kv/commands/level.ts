@@ -1,4 +1,7 @@
-/** The body of a `level` command is the new feature level, a u16. Only a leader proposes the command. It has no session. */
+/**
+ * The encoding and execution of the `level` command. Its body is the new feature level, a u16. Only a leader proposes this
+ * command, so it belongs to no client session.
+ */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { checkLevel, historyLevel } from "../level.ts";

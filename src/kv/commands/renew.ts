@@ -64,8 +64,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command. All the work happens in `finish`. Each lease counts as one step in `finishSteps`, so that the
- * state machine knows when to yield to the event loop.
+ * Applies a `renew` command. `step` does nothing, and `finish` renews all the leases. `finish` adds 1 to `finishSteps` for
+ * each lease. The state machine uses that count to decide when to yield to the event loop.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;
@@ -86,8 +86,8 @@ export class RenewExecution implements Execution {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     for (const { principal, ids } of this.#renewals) {
-      // `rightsOf` rejects a login with an old password version (`userGeneration`). The command has no such version, so
-      // pass the current one, which always matches. This is safe: the leader checked the login when the request arrived.
+      // `rightsOf` needs the user's password version (`userGeneration`), and rejects an old one. The command does not carry
+      // that version, so pass the user's current one. This is safe: the leader checked the login when the request arrived.
       const rights = users.rightsOf({
         principal,
         userGeneration: users.withPrincipal(principal)?.generation ?? 0,

@@ -6,7 +6,10 @@ import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
-/** A no-op that needs `testLevel`. Tests use it to check upgrades to a future feature level. */
+/**
+ * A command that does nothing. It needs the feature level `testLevel`, which only test servers support. Tests use it to
+ * check upgrades to a future feature level.
+ */
 export class TestCommand extends CommandHead {
   readonly type = "test";
 }

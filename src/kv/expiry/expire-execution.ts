@@ -21,8 +21,8 @@ export class ExpireExecution implements Execution {
   readonly #count: number;
   readonly #upToMs: number;
   /**
-   * The command processes at most this many rows of the index of expiring keys. Keys and leases share one work limit,
-   * `#count`. If a lease has expired, the keys get half of that limit. Otherwise they get all of it.
+   * The maximum number of rows of the expiry index that this command processes. Expired keys and expired leases share one
+   * work limit, `#count`. So this is half of `#count` if a lease has expired too, and all of `#count` otherwise.
    */
   readonly #rowsMax: number;
   /** Scans the index that lists keys by expiry time. Undefined if the index shows that no key is due yet. */
@@ -54,8 +54,8 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // The scan must stop at the same row on all replicas. Each replica compacts its store at its own time, so a tombstone
-    // may exist on only some of them. Therefore never stop at a tombstone.
+    // Skip tombstones, and never stop the scan at one. All replicas must stop at the same row. But a tombstone may exist on
+    // only some of them, because each replica compacts its store at a different time.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);

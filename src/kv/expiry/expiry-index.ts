@@ -15,7 +15,10 @@ import { expiryPrefix } from "../keys.ts";
 import type { Store } from "../store.ts";
 
 const keyOffset = 9;
-/** The index rounds an expiry time down by at most 1/16 of the time left. So repeated puts of a key can share a row. */
+/**
+ * The index rounds a key's expiry time down, by at most 1/16 of its remaining time to live. Repeated puts of the key then
+ * often get the same rounded time, and need no additional index row.
+ */
 const spansPerTtl = 16;
 
 /** The lowest possible key of the expiry index. After a backup is restored, the scan for expired keys starts here. */
@@ -38,7 +41,10 @@ export class ExpiryIndex {
     return this.#walkFrom;
   }
 
-  /** Sets where the next scan for expired keys starts. `row` must be empty or an index key, or this throws DecodeError. */
+  /**
+   * Sets the key of the expiry index at which the next scan for expired keys starts. Throws DecodeError if `row` is neither
+   * empty nor a key of that index.
+   */
   set walkFrom(row: Bytes) {
     this.#firstMs = row.length === 0 ? Number.POSITIVE_INFINITY : timeOfRow(row);
     this.#walkFrom = row;
@@ -56,8 +62,8 @@ export class ExpiryIndex {
   /**
    * Adds an index row for a key that expires at the wall time `expires`, which is `remainingMs` from now.
    *
-   * If rows held the exact time, each put of the key would add another row. So the time is rounded down, by at most
-   * `remainingMs` / 16. The key's hash shifts the rounding, so that many rows do not become due at once.
+   * The row's time is rounded down, by at most `remainingMs` / 16, so that repeated puts of the key can share one row. The
+   * rounding also depends on the key's hash, so that the rows of many keys do not all become due at the same moment.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];
@@ -83,8 +89,8 @@ export function keyOfRow(row: Bytes): Bytes {
 }
 
 /**
- * Returns whether the time `expires` lies in the time interval of a row of the expiry index. The row's key, `row`, contains
- * the start of the interval. The interval is `2 ** value[0]` ms long.
+ * Whether the time `expires` lies in the time interval that a row of the expiry index covers. `row` is the row's key, and
+ * contains the start of the interval. `value` is the row's value: the interval is `2 ** value[0]` ms long.
  */
 export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
   const afterMs = expires - timeOfRow(row);

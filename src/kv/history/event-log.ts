@@ -20,15 +20,16 @@ import {
  */
 const rowRevisionsMax = 64;
 /**
- * A new row of events starts after clients have written about this many bytes of keys and values, or after `rowMsMax`.
- * Automatic compaction measures the size and age of the history in whole rows, so it would be imprecise without these
- * limits. The row's own size is not enough as a limit, because a row lists the changed keys without their values.
+ * A row of events (a batch under one store key) ends after clients have written about this many bytes of keys and values, or
+ * after `rowMsMax`. Automatic compaction measures the size and age of the history in whole rows, so these limits keep it
+ * precise. Limiting only the row's own size would not be enough, because a row lists the changed keys without their values.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
 /**
- * Limits the encoded size of one row of events to about this many bytes. A row with a single event may be larger. A row
- * holds the changed keys, but not their values. `rowChangesBytesMax` is larger because it also counts the values.
+ * The approximate limit, in bytes, on the encoded size of one row of events. A row with a single event may be larger. A row
+ * holds the changed keys, but not their values. The other limit, `rowChangesBytesMax`, is higher because it counts the
+ * values too.
  */
 export const rowBytesMax = 64 * 1024;
 
@@ -67,16 +68,19 @@ export class EventLog {
   listener: HistoryListener | undefined = undefined;
   readonly #store: Store;
   readonly #clocks: Clocks;
-  /** Collects the newest events, encoded. They go to the store together, as one row. Empty between two rows. */
+  /**
+   * A buffer that collects the newest events in encoded form. They are written to the store together, as one row. The buffer
+   * is empty from the end of one row until the first event of the next.
+   */
   readonly #row = new ByteWriter(rowBytesMax);
   #place: RowPlace = { revision: 0, part: 0 };
   /** The header fields of `#row`. */
   #head: RowHead = { timeMs: 0, wallMs: 0, bytesBefore: 0 };
-  /** The number of revisions that end in `#row`. The events of one large revision can span several rows. */
+  /** The number of revisions whose last event is in `#row`. The events of one large revision can span several rows. */
   #revisions = 0;
   /**
-   * The latest revision with more than one event. Its events may be split across several rows of the store. If a new row
-   * starts with this revision, the row gets the next `part` number.
+   * The latest revision that has more than one event. Such a revision may be split across several rows. If a new row starts
+   * with this revision, it continues the previous row, and so gets the next `part` number.
    */
   #unfinished = 0;
   #bytes = 0;
@@ -90,7 +94,8 @@ export class EventLog {
   }
 
   /**
-   * About how many bytes of keys and values clients have ever written. Discarding old revisions does not lower this total.
+   * The approximate total size, in bytes, of all keys and values that clients have ever written. Discarding old revisions
+   * does not lower it.
    */
   get bytes(): number {
     return this.#bytes;
@@ -136,8 +141,8 @@ export class EventLog {
   }
 
   /**
-   * Writes the newest row (batch of events) to the store if the row has changed, even if it is not full yet. `revision` is
-   * the sequence number for this write.
+   * Writes the newest row (batch of events) to the store, even if the row is not full yet. Does nothing if the row has not
+   * changed since it was saved. The store uses `revision` as the sequence number of this write.
    */
   save(revision: number): void {
     if (this.#isSaved) return;
@@ -160,9 +165,9 @@ export class EventLog {
   }
 
   /**
-   * Returns the first revision of the newest row (batch of events) that passes the test `isOld`, or undefined if no row
-   * passes. This is a binary search over the revisions `first` to `last`. So if a row passes, all earlier rows must pass,
-   * too.
+   * Returns the first revision of the newest row (batch of events) for which `isOld` is true, or undefined if there is no
+   * such row. Does a binary search over the revisions `first` to `last`. So if `isOld` is true for a row, it must also be
+   * true for all earlier rows.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);

@@ -31,8 +31,8 @@ export interface EventRow {
 }
 
 /**
- * Returns an iterator over the stored events that also stops at tombstones. A normal iterator skips tombstones until it
- * finds a live key. That could take seconds, because millions of deleted client keys may follow the last event.
+ * Returns an iterator over the stored events. The iterator returns tombstones too, instead of skipping them. Skipping to the
+ * next live key could take seconds, because millions of deleted client keys may follow the last event.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
@@ -63,7 +63,8 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
  * Yields all events from the revision `from` on, and closes `iterator`. Throws a KvraftError (CORRUPTION) if the events have
  * a gap, or end before the revision `to`.
  *
- * `open` is the newest row of events, which is still being filled in memory. The store's copy of that row is ignored.
+ * Events are stored in batches, one batch per row of the store. `open` is the newest row, which is still being filled in
+ * memory. The store's copy of that row is ignored.
  */
 export function* eventsFrom(
   iterator: StoreIterator,
@@ -141,7 +142,7 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 
 /**
  * Returns the batch of events at the iterator's position, or undefined if there is none. Also returns undefined for a batch
- * that is newer than the iterator: the iterator reports such a key as deleted.
+ * that was written after the iterator was created, because the iterator reports its key as deleted.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

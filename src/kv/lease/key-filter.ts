@@ -3,7 +3,10 @@ import type { Bytes } from "../../lib/bytes.ts";
 
 /** The number of counters in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
 const counters = 1 << 20;
-/** A counter has one byte. Once it reaches this value, it never changes again, because the true count may be higher. */
+/**
+ * The maximum of a counter, which has one byte. A counter that reaches this value is never decremented again, because the
+ * true count may be higher.
+ */
 const countMax = 255;
 
 /** A counting Bloom filter with one hash function: a fast test that a key is not in a set. */

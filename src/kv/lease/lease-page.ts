@@ -56,8 +56,9 @@ export function writeLeasePage(
 /**
  * Writes one page of the keys attached to a lease. `keys` must be sorted.
  *
- * For security, do not get the keys by scanning the store. The reply names the key where the next page starts. In a scan,
- * that could be the tombstone of a key that has left the lease. The user may have no permission to see that key.
+ * The keys are passed in because scanning the store could leak a key name. The reply names the key where the next page
+ * starts. A scan could stop at the tombstone of a key that is no longer attached to the lease, and the user may have no
+ * permission to see that key.
  */
 function writeKeysOfLease(
   output: ByteWriter,

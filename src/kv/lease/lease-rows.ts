@@ -4,8 +4,8 @@
  *     "l", id        ->  ttlMs varint, deadlineMs varint      a lease
  *     "a", id, key   ->  nothing                              a key that is attached to the lease
  *
- * An id has 8 bytes, which are not all 0. `deadlineMs` is a time on the cluster's lease clock, which stands still while no
- * leader can commit. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
+ * An id has 8 bytes, and at least one of them is not 0. `deadlineMs` is a time on the cluster's lease clock, which stops
+ * while no leader can commit. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
  */
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";

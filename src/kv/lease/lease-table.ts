@@ -18,7 +18,7 @@ import {
 } from "./lease-rows.ts";
 
 export interface Lease extends LeaseTimes {
-  /** 16 hexadecimal digits. */
+  /** The lease's id: 16 hexadecimal digits. */
   readonly id: string;
   readonly keyCount: number;
   /** The estimated memory of the lease's keys, in bytes: see `attachedBytesOf`. */
@@ -34,8 +34,8 @@ class HeldLease implements Lease {
   keys: Set<string> | undefined;
   keyBytes = 0;
   /**
-   * A cache for permission checks. `set` holds the keys that a user may access. `outside` counts the keys of this lease
-   * that are not in `set`.
+   * Cached results of `hasOnlyKeysIn`, which permission checks use. In each result, `set` holds the keys that a user may
+   * access, and `outside` is the number of this lease's keys that are not in `set`.
    */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
@@ -158,7 +158,10 @@ export class LeaseTable {
     this.#store.delete(leaseRowKey(id), revision);
   }
 
-  /** Attaches a client's key to the lease `id`, which must exist, and detaches it from its previous lease. */
+  /**
+   * Attaches `key` to the lease `id`, which must exist. If the key has another lease, detaches the key from that lease
+   * first.
+   */
   attach(key: Bytes, id: string, revision: number): void {
     if (this.leaseOf(key) === id) return;
     this.detach(key, revision);

@@ -15,7 +15,10 @@ export interface Change {
   /** Undefined when the key is deleted. */
   readonly value: Bytes | undefined;
   readonly lifetime: Lifetime;
-  /** True if the transaction deleted the key and then put it again. The key's `created` and `count` then start afresh. */
+  /**
+   * True if the transaction deleted the key and then put it again. The key then counts as new: its creation revision
+   * (`created`) and its version count (`count`) are reset.
+   */
   readonly isNewLife: boolean;
   /** Whether the key existed before the transaction. Undefined if that has not been looked up. */
   readonly isStored: boolean | undefined;
@@ -49,8 +52,9 @@ export class ChangeBuffer {
   #changesMade = 0;
 
   /**
-   * Scans use `deletedParts` to skip key ranges that hold only tombstones. The buffers of one transaction may share it.
-   * A scan calls `passedDeletion` for each key that this buffer has deleted, so that the transaction can count that work.
+   * Scans use `deletedParts` to skip key ranges that hold only tombstones. All buffers of one transaction may share this
+   * object. A scan calls `passedDeletion` each time it skips a key that this buffer has deleted, so that the transaction can
+   * count that work.
    */
   constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
     this.#store = store;

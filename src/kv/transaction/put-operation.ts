@@ -27,7 +27,10 @@ export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "k
 export interface PutOperation {
   readonly type: "put";
   readonly key: Bytes;
-  /** The new value, or undefined to keep the current one. Keeping the value of a missing key fails with ErrNoKey. */
+  /**
+   * The new value, or undefined to keep the current one. If it is undefined and the key does not exist, the operation fails
+   * with ErrNoKey.
+   */
   readonly value: Bytes | undefined;
   readonly returnsPrevious: boolean;
   /**

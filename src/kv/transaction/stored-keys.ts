@@ -2,7 +2,7 @@ import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { userKeysEnd } from "../keys.ts";
 import type { Store, StoreIterator } from "../store.ts";
 
-/** A part of the store in which all keys are deleted: from `start` (included) to `end` (excluded). */
+/** A key range of the store that contains only tombstones, from `start` (inclusive) to `end` (exclusive). */
 interface DeletedPart {
   readonly start: Bytes;
   readonly end: Bytes;
@@ -57,8 +57,9 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. This class adds
- * each long series of tombstones to the cache `deleted`, and skips each series that is already in that cache.
+ * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. To avoid
+ * scanning the same tombstones again, it records each long series of them in the cache `deleted`, and skips the series that
+ * are already recorded there.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;

@@ -45,7 +45,7 @@ export class TransactionSteps {
   readonly leases: LeaseChanges;
   readonly #state: State;
   readonly #wallMs: number;
-  /** The results of the operations: see transaction-result.ts. */
+  /** The encoded results of the operations. transaction-result.ts describes the format. */
   readonly payload = new ByteWriter();
   /** A view of the store without this transaction's changes. All comparisons read it, even those of nested transactions. */
   readonly #before: ChangeBuffer;
@@ -207,15 +207,16 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // If no key has an expiry, skip the read below. Older builds never do this read, and it counts towards `readBytesMax`.
-    // So the read could make a transaction fail on new replicas but succeed on old ones. Keys can have an expiry only from
-    // feature level 3 on, when no such old replica is left.
+    // If no key has an expiry, skip `getRecord`. This keeps old and new builds in agreement. The read counts towards
+    // `readBytesMax`, and old builds never do it. So it could make a transaction fail on new replicas but succeed on old
+    // ones. Once a key has an expiry, the read is safe: expiries need feature level 3, and at that level no such old replica
+    // is left.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
   /**
-   * Revokes a lease and deletes its keys. Only the keys count towards the transaction's limit `visitedKeysMax`. A lease may
-   * have exactly that many keys. If the lease itself counted too, no transaction could revoke such a lease.
+   * Revokes a lease and deletes its keys. Each key counts towards the transaction's limit `visitedKeysMax`, but the lease
+   * itself does not. Otherwise a lease with exactly `visitedKeysMax` keys, which is allowed, could never be revoked.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";

@@ -30,8 +30,8 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 /**
  * Returns the ids of the users who may lose a permission through `change`. Omits a deleted user, who can send no commands.
  *
- * The caller must erase the result data that these users' sessions keep for retries. Otherwise a user could send an old
- * sequence number again. The server would repeat the old result, with data that the user may no longer read.
+ * The caller must erase the result data that these users' sessions keep for retries. Otherwise a user could retry an old
+ * command, and get its saved result with data that the user may no longer read.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

@@ -75,7 +75,10 @@ export function* checkStore(
   return { findings, ...othersOf(folder, names, manifest), store: manifest && summaryOf(manifest) };
 }
 
-/** Runs `checkStore` to its end, and returns the damage found. An earlier repair does not count as damage. */
+/**
+ * Runs `checkStore` to its end, and returns the damage found. A store that was repaired earlier may have lost writes, but
+ * this function does not report that as damage.
+ */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
   const check = checkStore(env, folder, true);
   for (;;) {

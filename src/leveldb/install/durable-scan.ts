@@ -74,8 +74,8 @@ export class DurableScan {
     closed: (scan: DurableScan) => void,
   ) {
     this.historyFloor = withHistory ? historyFloor : sequence;
-    // The scan merges all runs, so it can drop tombstones (`isBottom`). With a `historyFloor` of Infinity, it also drops all
-    // old versions, and returns only the newest version of each key.
+    // The scan merges all runs, so no older version of a key exists elsewhere, and tombstones can be dropped (`isBottom`).
+    // Without history, a `historyFloor` of Infinity makes the scan return only the newest version of each key.
     this.#rules = { ...retention, isBottom: true, historyFloor: withHistory ? historyFloor : Infinity };
     this.applied = applied;
     this.sequence = sequence;

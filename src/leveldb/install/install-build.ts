@@ -12,8 +12,9 @@ const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * Keeps the number of files low when a large state is installed. Each file may grow to 1/32 of the total size of the
- * earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8 MiB, 3 GB take about 110 files.
+ * When a snapshot is installed, later table files get larger, which keeps the number of files low. Each file may grow to
+ * 1/32 of the total size of the earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8
+ * MiB, 3 GB take about 110 files.
  */
 const filePartOfAll = 32;
 
@@ -41,8 +42,9 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which a received version was overwritten by a newer one. The install fails unless this
-   * number is above the new state's `historyFloor`, because no read could see the overwritten version.
+   * The lowest sequence number at which any received version of a key was overwritten. It must be above the new state's
+   * `historyFloor` (the oldest readable sequence number), or the install fails. Otherwise the received data would contain an
+   * old version that no read can ever see.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

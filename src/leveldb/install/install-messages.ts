@@ -33,7 +33,7 @@ export type InstallOrder =
  */
 export type InstallReport = { readonly install: number } & (
   | { readonly step: "taken"; readonly bytes: number }
-  /** A file is complete. MANIFEST will name it if the install succeeds. */
+  /** The worker has finished writing a table file. MANIFEST will list the file if the install succeeds. */
   | { readonly step: "built"; readonly file: TableFile }
   /** The rows are damaged. The install has ended, and the store is unchanged. */
   | { readonly step: "refused"; readonly why: string }

@@ -107,7 +107,10 @@ export class RowChunk implements RowSource {
       throw new DecodeError("the metadata of a row is incomplete or wrong");
   }
 
-  /** Throws DecodeError unless the current row may follow the previous row, whose key is at [start, end) of `other`. */
+  /**
+   * Checks that the current row is in the right order after the previous row, and throws DecodeError if not. The parameters
+   * describe the previous row: its key is at [start, end) of `other`.
+   */
   #follow(other: Bytes, start: number, end: number, sequence: number, isTombstone: boolean): void {
     const order = this.#compareKey(other, start, end);
     if (order < 0) throw new DecodeError("rows do not ascend by key");

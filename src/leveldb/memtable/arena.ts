@@ -22,7 +22,7 @@ export class ChunkPool {
   readonly #free: SharedArrayBuffer[] = [];
   readonly #chunksMax: number;
 
-  /** Keeps at most `bytesMax` bytes. */
+  /** The pool keeps at most `bytesMax` bytes of free chunks for reuse. */
   constructor(bytesMax: number) {
     this.#chunksMax = Math.floor(bytesMax / chunkBytes);
   }
@@ -35,7 +35,7 @@ export class ChunkPool {
     return this.#free.pop() ?? new SharedArrayBuffer(chunkBytes);
   }
 
-  /** Adds chunks to the pool, up to its limit. Requires that no thread uses them. */
+  /** Returns chunks to the pool for reuse, until the pool is full. No thread may still use these chunks. */
   give(chunks: readonly SharedArrayBuffer[]): void {
     for (const chunk of chunks) {
       if (this.#free.length >= this.#chunksMax) return;

@@ -39,8 +39,9 @@ export class LeafDirectory {
   }
 
   /**
-   * Compares the first key of `leaf` with the search key set by `lookFor`: negative if the leaf's key sorts first, positive
-   * if it sorts last. 0 means that the cached bytes are equal, so the caller must compare the full keys.
+   * Compares the first key of `leaf` with the search key set by `lookFor`. Returns a negative number if the leaf's key is
+   * smaller, and a positive one if it is larger. Only the cached start of each key is compared, so after a result of 0 the
+   * caller must compare the full keys.
    */
   compare(leaf: number): number {
     for (let at = 0; at < keyWords; at++) {

@@ -50,8 +50,8 @@ export class LeafSlab {
 }
 
 /**
- * Keeps the slabs (`LeafSlab`) of released memtables for reuse. The garbage collector would be slow to free such long-lived
- * objects.
+ * A pool of memory blocks (`LeafSlab`) for the leaves of a memtable's index. New memtables reuse the blocks of released
+ * ones, because the garbage collector would be slow to free such long-lived objects.
  */
 export class LeafPool {
   readonly #free: LeafSlab[] = [];

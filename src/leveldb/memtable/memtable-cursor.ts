@@ -8,7 +8,8 @@ import type { Place } from "./memtable-index.ts";
 
 /**
  * A cursor over a snapshot of a memtable. Call `Memtable.pin` first, and pass its result as `stamp`. The cursor ignores
- * versions written after that call, and versions with a sequence number above `sequence`. Later writes do not move it.
+ * versions written after that call, and versions with a sequence number above `sequence`. The cursor keeps its position when
+ * the memtable gets more writes.
  */
 export class MemtableCursor implements Cursor {
   readonly #memtable: Memtable;
@@ -105,7 +106,8 @@ export class MemtableCursor implements Cursor {
   }
 
   seek(target: Bytes): void {
-    // Go to the position before all versions of `target`. Newer versions sort first, so search for version Infinity.
+    // Go to the position before all versions of `target`. Newer versions sort first, so search with the highest possible
+    // stamp and sequence number, Infinity.
     this.#go(this.#memtable.index.placeOf(target, Infinity, Infinity));
     this.#settleForward();
   }
@@ -145,7 +147,8 @@ export class MemtableCursor implements Cursor {
       index.forward(this.#place);
       const address = index.at(this.#place);
       if (address === -1 || memory.compareKey(address, key, 0) !== 0) break;
-      // Skip the key's other versions. They are sorted newest first, so a search for sequence number -1 passes them all.
+      // After a few single steps, jump over the key's remaining versions with a binary search. Versions are sorted newest
+      // first, so a search for the sequence number -1 ends after the oldest one.
       if (steps === 4) {
         this.#go(index.placeOf(key, -1, -1));
         break;
@@ -155,8 +158,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Selects the newest version of the current key that the snapshot can see. The cursor must already be at that version or
-   * at the key's newest version. A forward move guarantees this.
+   * Selects the newest version of the current key that the snapshot can see. Call this after a forward move. Such a move
+   * leaves the cursor either on that version or on the key's newest version, and this method relies on that.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);

@@ -24,7 +24,10 @@ export interface IndexParts {
   readonly leaves: Uint32Array;
 }
 
-/** A position in a memtable's index: a leaf, and a slot in that leaf. Any insertion invalidates it. */
+/**
+ * A position in a memtable's index: the number of a leaf, and a slot (`place`) in that leaf. Any insertion into the index
+ * invalidates the position.
+ */
 export interface Place {
   leaf: number;
   place: number;
@@ -37,7 +40,10 @@ export class MemtableIndex {
   readonly #slabs: LeafSlab[] = [];
   readonly #leaves: Leaf[] = [];
   readonly #directory = new LeafDirectory();
-  /** Length of the prefix that the first keys of all leaves except leaf 0 share. The search for a leaf skips this prefix. */
+  /**
+   * The length of the common prefix of the leaves' first keys, not counting leaf 0. The search for a leaf skips this prefix
+   * when it compares keys.
+   */
   #shared = Infinity;
   /** Number of leaves already taken from the newest slab (a group of leaves that are allocated together). */
   #slabUsed = 0;
@@ -63,7 +69,8 @@ export class MemtableIndex {
     this.#seek(key, stamp, sequence);
     const leaf = this.#leaves[this.#leaf]!;
     if (this.#place >= leaf.count) return this.#inNextLeaf(key);
-    // Compare the four key bytes cached in `leaf.high` first, because reading the full key usually causes a CPU cache miss.
+    // Reject most mismatches by comparing only the four key bytes that `leaf.high` caches. Reading the full key usually
+    // causes a CPU cache miss.
     if (leaf.high[this.#place] !== headOf(key, leaf.shared, key.length)) return -1;
     const address = leaf.addresses[this.#place]!;
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
@@ -76,8 +83,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Inserts the entry at `address` as the newest version of `key`. Call `find` for the key's newest version directly before
-   * this method. The entry goes to the position where that search ended.
+   * Inserts the entry at `address` as the newest version of `key`, at the position where the last search ended. So the
+   * caller must search for the key's newest version with `find` immediately before this call.
    */
   insertFound(key: Bytes, address: number): void {
     let leaf = this.#leaves[this.#leaf]!;
@@ -244,7 +251,10 @@ export class MemtableIndex {
     return this.#memory.stamp(address) > stamp || this.#memory.sequence(address) > sequence;
   }
 
-  /** Records that all keys of `leaf` share their first `shared` bytes, and caches the next eight bytes of each key. */
+  /**
+   * Records that all keys of `leaf` have a common prefix of `shared` bytes. For each key, caches the eight bytes after that
+   * prefix.
+   */
   #share(leaf: Leaf, shared: number): void {
     leaf.shared = shared;
     for (let at = 0; at < leaf.count; at++) {

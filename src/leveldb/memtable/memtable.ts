@@ -32,7 +32,10 @@ export interface MemtableParts {
   readonly index: IndexParts;
 }
 
-/** The ratio of index memory to memory for keys and values in `MemtablePool`. It suits memtables with small values. */
+/**
+ * `MemtablePool` keeps this many bytes for indexes per byte that it keeps for keys and values. The ratio suits memtables
+ * with small values.
+ */
 const leavesPart = 1 / 4;
 
 /**
@@ -73,7 +76,10 @@ export class Memtable {
   readonly #versioned: VersionedRange | undefined;
   #entries = 0;
   #stamp = 0;
-  /** The stamp of each open iterator or snapshot, lowest first. Such a reader sees only the writes up to its stamp. */
+  /**
+   * The stamp of each open iterator or snapshot, lowest first. A stamp is the value of this memtable's write counter when
+   * the reader was opened. The reader does not see later writes.
+   */
   readonly #pins: number[] = [];
   /** Scratch object for a key's metadata, reused by every put to avoid an allocation. */
   readonly #life: MutableLife = { created: 0, count: 0, isComplete: false };
@@ -153,8 +159,8 @@ export class Memtable {
   }
 
   /**
-   * Preserves the current versions of all keys for an iterator or snapshot, until `unpin`. Returns the memtable's write
-   * counter (the stamp), which identifies this state.
+   * Preserves the current versions of all keys for an iterator or snapshot, until `unpin`. Returns the current value of the
+   * memtable's write counter. This value, the stamp, identifies the preserved state.
    */
   pin(): number {
     this.#pins.push(this.#stamp);
@@ -162,7 +168,8 @@ export class Memtable {
   }
 
   /**
-   * Lets one more reader keep the state that `pin` has preserved. `stamp` is the result of `pin`, and must still be pinned.
+   * Pins an already pinned state once more, for another reader, which must also call `unpin`. `stamp` is the number that
+   * `pin` returned for that state.
    */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
@@ -224,7 +231,8 @@ export class Memtable {
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;
     if (length > 0 && this.#pins[length - 1]! >= this.memory.stamp(address)) return true;
-    // A historical read can see the old version only if the new version has a higher sequence number.
+    // A read at a past sequence number may need the old version, if the store keeps history for this key. But if both
+    // versions have the same sequence number, every such read sees the new one, and the old one is not needed.
     return (
       this.#versioned !== undefined &&
       sequence > this.memory.sequence(address) &&
@@ -233,8 +241,9 @@ export class Memtable {
   }
 
   /**
-   * Returns the key's `created` and `count` as they are before a new put at `sequence`. Reads them from the key's previous
-   * version, at the address `older`. Several puts with the same `sequence` count as one version.
+   * Returns the metadata on which a new put at `sequence` builds: when the key was created (`created`), and how many
+   * versions it has had (`count`). Reads both from the key's previous version, at the address `older`. Several puts with the
+   * same `sequence` count as one version.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -3,11 +3,11 @@ import type { MutableLife } from "../record.ts";
 import type { ShownRow } from "./shown-row.ts";
 
 /**
- * Iterates over the keys of one memtable or one run, giving the newest version of each key as of the reader's snapshot.
- * It also stops at tombstones, which `MergingIterator` needs to hide the values in older runs.
+ * Iterates over the keys of one memtable or one run, giving the newest version of each key as of the reader's snapshot. It
+ * does not skip tombstones, because `MergingIterator` needs them to hide the values in older runs.
  *
- * It even stops at keys whose versions are all newer than the snapshot, and sets `isBlind` there. Skipping millions of
- * such keys in one call could take seconds.
+ * It also does not skip a key whose versions are all newer than the snapshot. Instead, it sets `isBlind` at such a key.
+ * There may be millions of such keys, and skipping them in one call could take seconds.
  */
 export interface Cursor {
   /** Whether the cursor is on a key. If false, the caller may seek, but must not read the key or the value, or step. */

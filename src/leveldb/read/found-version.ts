@@ -54,7 +54,7 @@ export function recordIn(newestFirst: Iterable<FoundVersion>): KeyRecord | undef
 
 /**
  * Returns the newest version of `key` in a memtable; undefined if there is none. Ignores versions with a sequence number
- * above `sequence`, and versions written after the call of `Memtable.pin` that returned `stamp`.
+ * above `sequence`. `stamp` is a result of `Memtable.pin`: versions written after that call are ignored too.
  */
 export function versionIn(
   memtable: Memtable,

@@ -49,9 +49,9 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
    */
   #cursors: Cursor[] | undefined;
   /**
-   * `#below[n]` says when the key was created and how many versions it has, according to all memtables and runs older than
-   * that of `#cursors[n]`. Example: a memtable has 2 puts of the key, and the older runs have 3. So the newest put is
-   * version 5.
+   * `#below[n]` sums up the key's history in all memtables and runs that are older than `#cursors[n]`: when the key was
+   * created, and how many versions it has there. It is needed to number the versions. Example: if a memtable has 2 puts of
+   * the key and the older runs have 3, the newest put is version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
   /** Deletions that were read but not returned yet. The iterator returns them only if it also finds an older put. */
@@ -134,7 +134,8 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;
       const { sequence } = cursor;
-      // A key can have two versions with the same sequence number if a flush came between the writes. Skip the older one.
+      // Skip a version that has the same sequence number as the newer version before it. This happens when a key was written
+      // twice with one sequence number, and a flush came between the two writes.
       const version = sequence < this.#previous ? this.#versionAt(cursor) : undefined;
       this.#previous = sequence;
       if (!cursor.nextVersion()) {

@@ -21,9 +21,9 @@ export interface ShownState {
  * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
  * Call a seek method first. Call `close` at the end, to release memory and files.
  *
- * Each memtable and each run has one cursor. If a memtable or a run contains the current key, its cursor is on that key.
- * The newest of these cursors with a visible version provides the value. Without such a cursor, the key counts as deleted.
- * A cursor whose source lacks the key is already past the key, so it must move when the iterator changes direction.
+ * Each memtable and each run has one cursor. If a memtable or a run contains the current key, its cursor is on that key. The
+ * value comes from the newest of these memtables and runs that has a version visible to this iterator. If none has one, the
+ * key counts as deleted. All other cursors are already past the key, so they must move when the iterator changes direction.
  */
 export class MergingIterator {
   readonly #view: View;
@@ -167,8 +167,9 @@ export class MergingIterator {
   }
 
   /**
-   * Returns the current key's `created` and `count`. `newest` has these numbers from the newest memtable or run with the
-   * key. If they are incomplete, this method adds the versions from older memtables and runs.
+   * Returns when the current key was created (`created`) and how many versions it has had (`count`). Starts with `newest`,
+   * the numbers from the newest memtable or run that has the key. While they are incomplete, adds the versions from older
+   * memtables and runs.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

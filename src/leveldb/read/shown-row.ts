@@ -19,8 +19,8 @@ export class ShownRow implements MutableLife {
   lease: string | undefined;
   expires: number | undefined;
   /**
-   * Internal to the store. If false, `created` and `count` are not final: older memtables or runs may hold earlier puts of
-   * the key.
+   * Whether `created` and `count` are final. If false, older memtables or runs may hold earlier puts of the key, which these
+   * fields do not include yet. Only the store itself uses this flag.
    */
   isComplete = false;
 

@@ -67,7 +67,8 @@ export class RepairFiles {
    * The caller must first rename the old MANIFEST with `setAside`.
    */
   commit(manifest: Manifest, report: string): void {
-    // `replaceFile` also syncs the folder, so the renaming of the old MANIFEST is durable before the new one is written.
+    // The caller's rename of the old MANIFEST must be durable before the new one is written. Writing the report first
+    // ensures this, because `replaceFile` also syncs the folder.
     replaceFile(this.#disk, this.#folder, this.#reportName, toUtf8(report));
     writeManifest(this.#disk, this.#folder, manifest);
     this.#end();

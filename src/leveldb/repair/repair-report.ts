@@ -43,7 +43,10 @@ export interface Losses {
 export interface RepairReport extends Losses {
   /** False if the repair has found no damage, and has changed nothing. */
   readonly isChanged: boolean;
-  /** The new names of the original files that the repair has replaced. They are unchanged, and the store ignores them. */
+  /**
+   * The original files that the repair has replaced, under their new names. Their content is unchanged, and the store
+   * ignores them.
+   */
   readonly keptFiles: readonly string[];
   /** The human-readable report. A repair that changes the store also saves it in the store's folder. */
   readonly text: string;

@@ -35,8 +35,9 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Somebody may have overwritten all or part of this file with a file of the same name from another store. Block checksums
-  // do not detect that. So if the footer does not match MANIFEST or the blocks, recover no rows.
+  // Recover no rows if the footer does not match MANIFEST or the blocks. Somebody may then have overwritten all or part of
+  // this file with a file of the same name from another store. The block checksums cannot detect that, because the foreign
+  // blocks are valid too.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -63,7 +64,10 @@ export function salvageFile(
   return { rowsRead, rowsLost: file && file.rows - rowsRead, lostKeys };
 }
 
-/** Yields a file's blocks. Skips each block that has a wrong checksum, or repeats the last yielded block's number. */
+/**
+ * Yields the valid blocks of a file. Skips a block if its checksum is wrong, or if it has the same number as the block that
+ * was yielded last.
+ */
 function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): IterableIterator<FoundBlock> {
   if (!disk.exists(path)) return;
   let last = -1;

@@ -12,7 +12,10 @@ export interface AgingBytes {
   readonly bytes: number;
 }
 
-/** The most groups that `AgingCounter` keeps. If there are more, it joins groups with neighbouring sequence numbers. */
+/**
+ * The maximum number of counters in an `AgingCounter`. Each counts the bytes for a range of sequence numbers. If there are
+ * more, neighbouring ranges are merged.
+ */
 const groupsMax = 16;
 
 export class AgingCounter {
@@ -37,7 +40,9 @@ export class AgingCounter {
     if (floor > group.floor) group.floor = floor;
   }
 
-  /** Returns how many bytes become garbage at which sequence number, lowest sequence number first. */
+  /**
+   * Returns the groups, sorted by `floor`, lowest first. Each says how many bytes become garbage at that sequence number.
+   */
   take(): AgingBytes[] {
     return [...this.#groups.values()].sort((a, b) => a.floor - b.floor);
   }

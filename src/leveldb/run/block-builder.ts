@@ -25,8 +25,9 @@ type BlockSink = (block: Bytes, end: number) => void;
 /**
  * Splits sorted rows into the blocks of one file, and builds the block index.
  *
- * A block occupies whole SQLite pages, so compression saves space only if more rows go into each block. The builder
- * estimates how many will fit from the previous block's compression ratio. Rows that do not fit go into the next block.
+ * A block always occupies whole SQLite pages. So compression saves space only if the builder fills the freed room with more
+ * rows. It uses the previous block's compression ratio to estimate how many rows will fit. Rows that do not fit go into the
+ * next block.
  */
 export class BlockBuilder {
   /** Whether at least one block was written in compressed form (packed-block.ts). */

@@ -8,14 +8,14 @@ const ways = 4;
 const blocksPerFileMax = 2 ** 24;
 
 /**
- * When the cache has no free slot for a block, only every 31st miss evicts an old block to make room. So a block that is
- * read often gets cached soon, and a block that is read once rarely does.
+ * When the cache has no free slot for a block, only every 31st cache miss evicts an old block and caches the new one. So a
+ * block that is read often gets cached soon, and a block that is read only once is rarely cached.
  */
 const missesPerAdmission = 31;
 
 /**
- * Caches verified blocks by file and block number. Each block maps to one set of four slots, where it replaces the oldest
- * block. More blocks are evicted if the cache would exceed `bytesMax`.
+ * Caches verified blocks by file and block number. The cache is 4-way set-associative: a new block replaces the oldest block
+ * in its set of four slots. More blocks are evicted if the cache would exceed `bytesMax`.
  *
  * A block whose only row is larger than a page is not cached.
  */
@@ -28,7 +28,7 @@ export class BlockCache {
    * buffer must not be overwritten, for example because `get` has given the block to a caller.
    */
   readonly #pages: (Bytes | undefined)[];
-  /** For each cache set, the slot (0 to 3) to evict next. */
+  /** For each set of four slots: which of its slots (0 to 3) to evict next. */
   readonly #next: Uint8Array;
   readonly #bytesMax: number;
   #bytes = 0;
@@ -79,8 +79,8 @@ export class BlockCache {
   }
 
   /**
-   * Caches the block `rows`. `page` is the block's buffer, which `admit` has returned. When the cache evicts the block, it
-   * may overwrite `page` with another block. So omit `page` if you keep using `rows`.
+   * Adds the block `rows` to the cache. `page` is the buffer from `admit` that holds the block. If you pass it, the cache
+   * may overwrite it with another block after it evicts this one. So omit `page` if you keep using `rows`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

@@ -40,8 +40,9 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * `#shared` is the length of the prefix that all keys of the file share. `#heads` holds the four bytes after this prefix
-   * for each separator (the key between two blocks). Comparing these bytes first makes a search faster.
+   * `#shared` is the length of the prefix that all keys of the file share. For each separator (the key between two blocks),
+   * `#heads` holds the four bytes that follow this prefix. A search compares these four bytes first, which is faster than
+   * comparing whole keys.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
@@ -137,15 +138,15 @@ export function sharedBytesOf(a: Bytes, b: Bytes): number {
 export function separatorOf(last: Bytes, first: Bytes): Bytes {
   const limit = Math.min(last.length, first.length);
   const shared = sharedBytesOf(last, first);
-  // `last` is a prefix of `first`, so no separator can be shorter than `last` itself.
+  // If `last` is a prefix of `first`, every separator must begin with `last`. So `last` itself is the shortest one.
   if (shared === limit) return copyBytes(last);
   if (last[shared]! + 1 < first[shared]!) {
     const separator = last.slice(0, shared + 1);
     separator[shared]!++;
     return separator;
   }
-  // No byte fits between `last[shared]` and `first[shared]`, so increment a later byte of `last`.
-  // Example: "abx" and "b" give "ac".
+  // The keys first differ at index `shared`, and no byte value lies between their two bytes there. So increment a later byte
+  // of `last`, and cut off the rest. Example: "abx" and "b" give "ac".
   for (let at = shared + 1; at < last.length; at++)
     if (last[at]! < 0xff) {
       const separator = last.slice(0, at + 1);

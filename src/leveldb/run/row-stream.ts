@@ -2,7 +2,7 @@ import type { Bytes } from "../../lib/bytes.ts";
 
 /**
  * Iterates over rows in key order. `bytes` contains the key and the record of the current row at the given offsets. A row's
- * bytes survive one call of `advance`; the second call may overwrite them.
+ * bytes stay valid after one call of `advance`; the second call may overwrite them.
  */
 export interface RowSource {
   readonly isValid: boolean;

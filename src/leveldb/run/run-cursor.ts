@@ -198,9 +198,9 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Skips the versions of the current key that are newer than the snapshot (`#sequence`). If all versions are newer, the
-   * cursor does not move, and `isBlind` is true. The cursor must start on the key's newest version, or on a version that is
-   * not newer than the snapshot.
+   * Moves to the newest version of the current key that the snapshot (`#sequence`) can see. If all versions are too new, the
+   * cursor does not move, and `isBlind` is true. Before the call, the cursor must be on the key's newest version, or on a
+   * version that the snapshot can see.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;

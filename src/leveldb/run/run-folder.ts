@@ -73,8 +73,8 @@ export class RunFolder {
   #runs: readonly Run[] = [];
 
   /**
-   * Opens all files of a store, and removes files that a crash has left over. Calls `unneeded` later with the number of
-   * each file that may be removed. If `open` throws CORRUPTION or FORMAT, no file was removed.
+   * Opens all files of a store, and removes files that a crash has left over. If `open` throws CORRUPTION or FORMAT, no file
+   * was removed. Later, whenever the store no longer needs a file, `unneeded` is called with that file's number.
    *
    * Also syncs the folder, because the previous process may have died between renaming a new MANIFEST into place and
    * syncing. Without this sync, a power cut could bring the older MANIFEST back and lose data in two ways:

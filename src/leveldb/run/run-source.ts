@@ -7,9 +7,10 @@ import type { RowSource } from "./row-stream.ts";
 import type { Table } from "./table.ts";
 
 /**
- * Reads the rows of a run in order, with one file open at a time. In each file it starts at the key `from`, if set, because
- * a merge has already moved the earlier rows to another run.
- * A row's bytes stay valid after one call of `advance`. The second call may overwrite them.
+ * Reads the rows of a run in order, with one file open at a time. If a file's `RunPart` has a key `from`, reading starts at
+ * that key, because a merge has already moved the earlier rows to another run.
+ *
+ * After `advance`, the bytes of the previous row are still valid. A second `advance` may overwrite them.
  */
 export class RunSource implements RowSource {
   isValid = true;
@@ -100,7 +101,10 @@ export class RunSource implements RowSource {
   }
 }
 
-/** Returns a function that provides buffers for reading blocks. It reuses two buffers in turn, to save allocations. */
+/**
+ * Returns a function that provides buffers for reading blocks. It reuses two buffers in turn, to save allocations. One
+ * buffer is not enough, because the previous row must stay valid after one call of `advance`.
+ */
 function alternatingMemory(): MemoryFor {
   const buffers = [emptyBytes, emptyBytes];
   let turn = 0;

@@ -27,7 +27,10 @@ export class Run {
     return this.#tableOf(key, hash)?.get(key, sequence, fillCache);
   }
 
-  /** Like `get` for the newest version, but without a copy. See `Table.find` for how long the row is valid. */
+  /**
+   * Returns a pointer to the row with the newest version of `key`, without copying the row. The next read of any table may
+   * overwrite the bytes that it points to.
+   */
   find(key: Bytes, hash: number): RowPointer | undefined {
     return this.#tableOf(key, hash)?.find(key, Infinity, true);
   }

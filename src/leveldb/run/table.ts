@@ -23,7 +23,10 @@ import { mayContain } from "./bloom-filter.ts";
 import { rowsOf } from "./packed-block.ts";
 import { decodeFooter, metaBlocks, type TableFooter } from "./table-footer.ts";
 
-/** A scratch buffer for point reads of blocks that will not be cached. All tables of a thread share it. */
+/**
+ * A reusable buffer for a block that is read for a single-key lookup and will not be cached. All tables of a thread share
+ * it.
+ */
 const sharedPage = new Uint8Array(pageBytes);
 const lendSharedPage = (): Bytes => sharedPage;
 
@@ -287,8 +290,9 @@ export class Table {
 }
 
 /**
- * Returns the bytes from the offset `start` to the end of the row. Copies them, because a later read may reuse the buffer.
- * If they are larger than a page, skips the copy: such a large buffer is never reused.
+ * Returns the bytes from the offset `start` to the end of the row, in a form that the caller may keep. Normally this is a
+ * copy, because a later read may reuse the buffer. More than `pageBytes` bytes are not copied, because such a large buffer
+ * is never reused.
  */
 export function keptBytes({ bytes, recordEnd }: RowPointer, start: number): Bytes {
   const isLarge = recordEnd - start > pageBytes;

@@ -1,13 +1,13 @@
 /**
  * Rearranges runs for `LevelDB.compactRange`. A merge takes only whole runs, so the key range is first isolated:
  *
- * 1. Split each file that straddles a boundary of the range. A run has at most two such files.
+ * 1. Split each file that has keys both inside and outside the range. A run has at most two such files.
  * 2. Move the files inside the range into separate runs. Put these runs last in the run list, where the oldest runs are.
  * 3. Merge these runs into one.
  * 4. Concatenate the result with the run before it in the list, if their files do not overlap.
  *
- * The order of two runs matters only if they share a key. No step therefore changes the store's content, and a crash at
- * any point is safe.
+ * Step 2 reorders runs, but the order of two runs matters only if they share a key. Files inside the range share no key with
+ * files outside it. So no step changes the store's content, and a crash at any point is safe.
  */
 import { type Bytes, compareBytes, compareRange } from "../../lib/bytes.ts";
 import type { RunPart, RunState } from "../manifest.ts";
@@ -24,8 +24,8 @@ export interface CompactedRange {
 export interface Compaction {
   readonly range: CompactedRange;
   /**
-   * The number of runs when the compaction started. The compaction ignores newer runs, so that steady writes cannot keep it
-   * from ending.
+   * The number of sorted runs that the store had when the compaction started. The compaction ignores runs that are added
+   * later. Otherwise it might never end while writes continue.
    */
   runs?: number;
   /** Whether the merge of the files inside `range` has been started. */
@@ -46,7 +46,10 @@ export function crossingPart(runs: readonly RunState[], range: CompactedRange): 
     .find(({ file }) => sideOf(range, file.smallest) !== sideOf(range, file.largest));
 }
 
-/** Copies all rows from `source` to `writer`, starting a new file at each boundary of `range`. Closes `source`. */
+/**
+ * Copies all rows from `source` to `writer`, and closes `source`. Starts a new file where the keys enter `range` and where
+ * they leave it, so that each file is entirely inside or outside the range.
+ */
 export function cutRows(source: RunSource, range: CompactedRange, writer: RunWriter): void {
   try {
     for (let lastSide = -1; source.isValid; source.advance()) {

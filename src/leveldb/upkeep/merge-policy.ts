@@ -29,8 +29,8 @@ export interface MergeRange {
  */
 const mergeRunsMin = 8;
 /**
- * A group of runs is "of similar size" if none has more than this fraction of the group's bytes. This avoids rewriting a
- * large run only to add a few small ones.
+ * Merges prefer adjacent runs (sets of sorted files) of similar size. A group of runs counts as similar if no run has more
+ * than this fraction of the group's bytes. This avoids rewriting a large run only to add a few small ones.
  */
 const largestPart = 1 / 4;
 

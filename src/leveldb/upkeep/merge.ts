@@ -83,11 +83,15 @@ interface OpenKey {
   /** The merge keeps the versions that reads at or above this sequence number can see. Infinity keeps only the newest. */
   readonly floor: number;
   /**
-   * `below[n]` says when the key was created and how many versions it has, according to all sources older than source n.
-   * Example: source n has counted only its own 2 versions, and `below[n]` has 3. The merge then writes the count 5.
+   * `below[n]` is the key's creation sequence number and version count, taken from all sources that are older than source n.
+   * The merge uses it to complete the records of source n. Example: a record in source n counts 2 versions, and `below[n]`
+   * counts 3 older ones. The merge then writes the record with the count 5.
    */
   readonly below: (NewestInLayer | undefined)[];
-  /** The sequence number of the last version that was merged. Newer versions are merged first. */
+  /**
+   * The sequence number of the version of `key` that was merged most recently; Infinity before the first one. Versions are
+   * merged from newest to oldest.
+   */
   previous: number;
   /**
    * The sequence numbers of the key's tombstones that the merge has read but not written. The merge writes them only if it
@@ -178,8 +182,9 @@ export class Merge {
   }
 
   /**
-   * Whether the merge may discard this row as temporary. Its key must start with `dropped.prefix`, and it must be older than
-   * `historyFloor`, the oldest sequence number that can still be read.
+   * Whether this row is a temporary row that the merge may now discard. A row is temporary if its key starts with
+   * `dropped.prefix`. It may be discarded once it is older than `historyFloor`, the oldest sequence number that can still be
+   * read.
    */
   #isDropped(bytes: Bytes, keyStart: number, keyEnd: number, sequence: number): boolean {
     const { dropped, historyFloor } = this.#rules;
@@ -192,8 +197,8 @@ export class Merge {
   }
 
   /**
-   * Prepares to merge a key that has several versions. The arguments describe the newest version, from source number
-   * `layer`. Every other source that has the key must still be at its first row for that key.
+   * Prepares to merge a key that has several versions. The arguments describe the newest version, and `layer` is the index
+   * of the source that holds it. Every other source that has the key must still be positioned on its first row for that key.
    */
   #openKey(
     layer: number,
@@ -244,8 +249,8 @@ export class Merge {
   }
 
   /**
-   * Adds a version of the key to the sink if a read can still see it. If two sources have a version with the same
-   * sequence number, only the version from the newer source is kept.
+   * Adds one version of a key to the merge's output (`sink`), unless no read can see that version any more. If two inputs
+   * have a version with the same sequence number, only the one from the newer input is kept.
    */
   #addVersion(
     sink: RowSink,
@@ -258,8 +263,8 @@ export class Merge {
   ): void {
     const { previous, waiting } = open;
     if (sequence > previous) throw new DecodeError("an older layer holds a newer version of a key");
-    // A newer version replaced this one at sequence number `previous`. No read uses a sequence number below `open.floor`. So
-    // if `previous` <= `open.floor`, no read can see this version.
+    // Drop a version that no read can see. A newer version replaced this one at sequence number `previous`, so only a read
+    // below `previous` sees it. No read uses a number below `open.floor`, so such a read needs `previous` > `open.floor`.
     const isSeen = previous === Infinity || (sequence < previous && previous > open.floor);
     open.previous = sequence;
     if (!isSeen || this.#isDropped(open.key, 0, open.key.length, sequence)) return;

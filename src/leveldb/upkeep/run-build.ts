@@ -13,7 +13,7 @@ const sliceMs = 4;
 export interface RunBuildOptions extends RunWriterOptions {
   readonly newestFirst: readonly RowSource[];
   readonly rules: MergeRules;
-  /** A file that has at least this many bytes gets no more rows. The last file may be smaller. */
+  /** The build starts a new file once the current file has reached this many bytes. The last file may be smaller. */
   readonly tableBytesMax: number;
   /**
    * The build stops when it has merged `keysMax` keys or written `filesMax` files. `RunBuild.nextKey` then returns the

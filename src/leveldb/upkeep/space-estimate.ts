@@ -8,9 +8,9 @@ import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.
  */
 const samplesMin = 16;
 /**
- * The size from which a store slows down writes when it has too much garbage, so that merges can catch up. The store must
- * have at least `samplesToThrottleMin` sampled keys (the sample has one key in 256), or `agedBytesToThrottleMin` bytes of
- * obsolete versions.
+ * A store with too much garbage slows down writes, so that merges can catch up. A small store never does this. The store
+ * must have at least `samplesToThrottleMin` sampled keys (one key in 256 is sampled), or at least `agedBytesToThrottleMin`
+ * bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
@@ -18,7 +18,9 @@ const agedBytesToThrottleMin = 64 * 1024 * 1024;
 export interface SpaceEstimate {
   /** Space amplification: the size of all files divided by the size of the readable data. 1 means no garbage. */
   readonly ratio: number;
-  /** Whether the store is so large that its flushes must wait for merges when `ratio` is too high. */
+  /**
+   * Whether the store is large enough for write throttling. If it is, flushes wait for merges whenever `ratio` is too high.
+   */
   readonly isThrottling: boolean;
 }
 
@@ -33,8 +35,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
   let hidden = part * (total - aging);
   if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // `hidden` estimates the bytes that newer runs have overwritten. With one run, there are no such bytes. An estimate above
-  // 0 could make the store merge that run again and again.
+  // `hidden` estimates the bytes of old rows that newer runs have overwritten. A single run has no such rows, so force the
+  // estimate to 0. A higher estimate could make the store merge that run again and again.
   if (runs.length <= 1) hidden = 0;
   return {
     ratio: total / Math.max(total - aged - hidden, 1),

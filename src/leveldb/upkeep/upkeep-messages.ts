@@ -93,5 +93,5 @@ export type UpkeepReport =
   | ({ readonly kind: "install" } & InstallReport)
   /** A line for the log of the server. */
   | { readonly kind: "line"; readonly text: string }
-  /** The worker has failed. It does nothing more, because the state of the disk is not known. */
+  /** The worker has failed. It does no further work, because it no longer knows what is on the disk. */
   | { readonly kind: "failed"; readonly code: ErrorCode; readonly message: string };

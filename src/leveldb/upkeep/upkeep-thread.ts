@@ -78,7 +78,10 @@ export class UpkeepThread {
     this.runs = openRuns((number) => this.#send({ kind: "remove", number }));
   }
 
-  /** The sealed memtables that are not durable yet, newest first. */
+  /**
+   * The sealed memtables, newest first. A sealed memtable takes no more writes, and waits for the worker to flush it to
+   * disk.
+   */
   get sealed(): readonly Sealed[] {
     return this.#sealed;
   }
@@ -105,14 +108,17 @@ export class UpkeepThread {
     return this.#mergeDebtBytes;
   }
 
-  /** Whether an install is replacing the content of the store right now. Nothing may be written until it has ended. */
+  /**
+   * Whether a snapshot install is in its last step, in which it replaces the store's content. Nothing may be written to the
+   * store until the install has ended.
+   */
   get isReplacing(): boolean {
     return this.#install?.isFinishing === true && this.#failure === undefined;
   }
 
   /**
-   * Starts replacing the store's content by another store's state. No other install may be under way. On success, the
-   * sealed memtables are dropped with the rest of the old content, and then `hooks.installed` is called.
+   * Starts to replace the store's content with another store's state. No other install may be under way. On success, drops
+   * all old content, including the memtables that wait for a flush, and then calls `hooks.installed`.
    */
   beginInstall(hooks: InstallHooks, checkNewer: (state: InstallState) => void): Install {
     this.#checkFailure();
@@ -135,7 +141,8 @@ export class UpkeepThread {
   }
 
   rest(isResting: boolean): void {
-    // The first message starts the worker thread. Do not start it if the store has no runs: there is nothing to merge.
+    // `#send` starts the worker thread if it is not running yet. Avoid that while the store has no runs (sorted files),
+    // because there is nothing to merge.
     if (isResting === this.#isResting || (this.#thread === undefined && this.runs.runs.length === 0)) return;
     this.#isResting = isResting;
     this.#send({ kind: "rest", isResting });

@@ -48,7 +48,7 @@ const spaceRatioBusy = 1.5;
 const spaceRatioResting = 1.1;
 /**
  * Slows down writes while the store has too much garbage (obsolete rows). After a flush of N bytes, the next flush waits
- * until merges have processed N times this many bytes.
+ * until merges have processed `N * mergedBytesPerFlushedByte` bytes.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -84,7 +84,7 @@ export class Upkeep implements WorkerService {
   readonly #flushes: Flush[] = [];
   #flush: { readonly flush: Flush; readonly build: RunBuild } | undefined;
   #step: MergeStep | undefined;
-  /** The install that is under way. It replaces the whole content of the store by the state of another store. */
+  /** The install in progress, if any. An install replaces this store's whole content with a copy of another store. */
   #incoming: InstallBuild | undefined;
   #isResting = false;
   /** Whether there is so much garbage that flushes must wait for merges. Always false in a small store. */
@@ -309,8 +309,9 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: sources,
-      // The merge drops the history before `historyFloor`. Use the floor that is saved in MANIFEST, because a crash restores
-      // that floor. With a higher floor, the merge could drop versions that reads need after the crash.
+      // The merge drops versions that only reads below `historyFloor`, the oldest readable sequence number, could see. Use
+      // the floor that is saved in MANIFEST, because the store returns to that floor after a crash. With a higher floor, the
+      // merge could drop versions that reads need after the crash.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
@@ -373,8 +374,8 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // The next flush waits until merges have processed `#mergeFirstBytes` more bytes, so subtract this step's bytes.
-    // `readBytes` counts only fully read files and may be 0. So use the written bytes if they are more.
+    // The next flush waits until merges have processed `#mergeFirstBytes` more bytes, so subtract this step's bytes. Use the
+    // larger of the bytes read and written, because `readBytes` counts only fully read files and may be 0.
     const writtenBytes = bytesOf(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;

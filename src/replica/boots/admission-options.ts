@@ -8,12 +8,18 @@ import type { LifeCheckOptions } from "./life-check.ts";
 export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;
-  /** Whether a process of a member understands the message `ask-release`. If not, it is asked with `ask-member`. */
+  /**
+   * Whether the process `bootId` of a member is new enough to understand `ask-release`, the request to stop accepting a
+   * peer's previous process. If not, this node sends `ask-member`, which only asks what the member remembers of the peer.
+   */
   readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */
   readonly replicated: (nodeId: NodeId) => Boot | undefined;
   readonly isMember: (nodeId: NodeId) => boolean;
-  /** Closes the connections with a process. If the process still runs, it connects again, and gets a new check. */
+  /**
+   * Closes the connections to the peer process that `bootId` identifies. If that process still runs, it reconnects, and this
+   * node checks its data folder again.
+   */
   readonly hangUp: (nodeId: NodeId, bootId: string) => void;
   /**
    * Called when this node stops accepting Raft messages from a peer's process, because the process was refused or has

@@ -38,7 +38,11 @@ export class Admission {
     return this.#nodes.get(nodeId)?.admitted?.boot.id === bootId;
   }
 
-  /** Like `isAdmitted`, for a Raft message that will count. A later refusal cannot take this admission back completely. */
+  /**
+   * Returns whether this node accepts a Raft message from the process `bootId` of a peer, as `isAdmitted` does. If so, also
+   * clears `undo`. Raft may rely on the message, so this node must keep the process's boot on disk even if it refuses the
+   * process later.
+   */
   counts(nodeId: NodeId, bootId: string): boolean {
     if (!this.isAdmitted(nodeId, bootId)) return false;
     const node = this.#nodes.get(nodeId);
@@ -70,8 +74,8 @@ export class Admission {
     const { id } = start.boot;
     if (node.refused?.bootId === id) return;
     const { applicant } = node;
-    // If this node waits for an answer from this process, the question may have been lost with the old connection. So ask
-    // again at once.
+    // The peer process has connected again. If this node is waiting for an answer from it, repeat the question at once: the
+    // question may have been lost with the old connection.
     for (const life of [node.life, applicant?.life]) if (life?.bootId === id) life.reconnected();
     if (applicant?.start.boot.id === id) applicant.askedAtMs = Number.NEGATIVE_INFINITY;
     else if (node.admitted?.boot.id !== id) addWaiting(node, start);
@@ -100,8 +104,10 @@ export class Admission {
         return;
       case "ask-member": {
         const { nodeId } = message;
-        // This node will ask that member to release the new boot. Until then, the member must not refuse the original for
-        // it.
+        // This node may have saved a new boot (process start) of `nodeId` that it can still undo, because that process may
+        // run on a copied data folder. If the answer named that boot, the member `from` could refuse the original process,
+        // whose folder lacks the boot. So answer with the earlier boot until `from` has agreed to the new one in its answer
+        // to `ask-release`. This applies only if `from` understands `ask-release`.
         const isOpen =
           this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
         const remembered = isOpen ? this.#rememberedBefore(nodeId) : this.remembered(nodeId);
@@ -124,7 +130,8 @@ export class Admission {
         if (message.answers.length === 0) this.#earlierAnswered(from, bootId);
         break;
       case "member-answer":
-        // An answer to `ask-member` does not end the wait for an answer to `ask-release`.
+        // This message answers `ask-member`. Ignore it if this node is waiting for that member to answer `ask-release`.
+        // Otherwise `#memberAnswered` would end that wait too early.
         if (!this.#awaitsRelease(message.nodeId, from))
           this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
@@ -139,8 +146,8 @@ export class Admission {
   }
 
   /**
-   * After a peer starts, this node checks that the peer's data folder is not copied or rolled back. This method continues
-   * the unfinished checks, and handles their timeouts and retries. Called several times a second.
+   * Continues the unfinished checks of newly started peers, and handles their timeouts and retries. A check makes sure that
+   * the peer's data folder is not a copy or rolled back. Called several times a second.
    */
   tick(): void {
     for (const [nodeId, node] of [...this.#nodes]) this.#advance(nodeId, node);
@@ -179,7 +186,10 @@ export class Admission {
     else if (applicant.phase === "members") this.#awaitMembers(nodeId, applicant);
   }
 
-  /** Begins the check of the first waiting process, unless the present check can still go on. */
+  /**
+   * Starts to check the first of the peer's waiting processes. Only one process is checked at a time. So a check in progress
+   * continues instead, unless its process is gone, or another member has blocked that check for `silenceMs`.
+   */
   #startNext(nodeId: NodeId, node: NodeProcesses): void {
     const { clock, isConnected, silenceMs } = this.#options;
     if (node.applicant?.life.isGone() === true) this.#drop(nodeId, node, node.applicant);
@@ -187,7 +197,9 @@ export class Admission {
     node.waiting = node.waiting.filter(
       ({ boot }) => boot.id !== admitted?.boot.id && isConnected(nodeId, boot.id),
     );
-    // A waiting process may be the very one that the other member counts. So a process that is held lets it go first.
+    // If another member has blocked the current check (`heldBy`) for `silenceMs`, move its process to the end of the queue,
+    // and check the next one. That member blocks the check because it still accepts a different process of the peer, which
+    // may be one of those in the queue.
     const isHeld =
       clock.monotonicMs() - (applicant?.heldBy?.sinceMs ?? Number.POSITIVE_INFINITY) >= silenceMs;
     const next = applicant === undefined || isHeld ? node.waiting.shift() : undefined;
@@ -197,7 +209,10 @@ export class Admission {
     if (admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
   }
 
-  /** Ends the check of a process that is disconnected or silent. If it still runs, it connects again. */
+  /**
+   * Cancels the check of a peer's process that is disconnected or does not answer pings, and closes its connections. If the
+   * process still runs, it will connect again.
+   */
   #drop(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     this.#takeBack(nodeId, node, applicant);
     node.applicant = undefined;
@@ -205,24 +220,30 @@ export class Admission {
   }
 
   /**
-   * A new process of a peer has connected, but the old process may still run. The new one must wait until the old one
-   * disconnects or stops answering. If both keep running, one uses a copied data folder, and the operator must stop one.
+   * Makes a peer's new process (`applicant`) wait until the peer's old process disconnects or stops answering. Then starts
+   * to check the new process's data folder. If both processes keep running, one of them uses a copied data folder, and the
+   * operator must stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    // A new process that is disconnected may have been stopped. So it replaces the old process only after it reconnects.
+    // Wait while the new process is disconnected. It may have been stopped, and then it must not replace the old process.
     if (!this.#options.isConnected(nodeId, applicant.start.boot.id)) return;
     if (node.admitted !== undefined && node.life?.isGone() === false) return;
     if (!this.#isHeld(nodeId, applicant)) this.#askFolder(nodeId, node, applicant);
   }
 
-  /** Whether a member still counts another process of the peer. Asks that member again when it is time. */
+  /**
+   * Whether the peer's new process must keep waiting, because another member (`heldBy`) still accepts a different process
+   * with the same node id. Repeats the request to drop that process (`ask-release`) every `askEveryMs`.
+   */
   #isHeld(nodeId: NodeId, applicant: Applicant): boolean {
     const { clock, send, mayAskRelease, silenceMs } = this.#options;
     const { heldBy, start } = applicant;
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
     if (nowMs - heldBy.askedAtMs < askEveryMs) return true;
-    // Count only the time since the last question: this node asks nothing while the old process answers it.
+    // If this node has not asked the member for a long time, restart the timeout for the member's answer. The member was
+    // silent only because it was not asked: this node sends it no `ask-release` while the peer's old process still answers
+    // this node's pings.
     if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
     heldBy.askedAtMs = nowMs;
     const bootId = this.admittedBoot(heldBy.member)?.id;
@@ -250,14 +271,16 @@ export class Admission {
   }
 
   /**
-   * Another member wants to admit the process `bootId` of a peer. Stops counting each other process of that peer, and
-   * returns true. Returns false, and changes nothing, while such a process may still run.
+   * Called when another member wants to admit the process `bootId` of the peer `nodeId`. If a different process of that peer
+   * may still run, returns false and changes nothing. Otherwise stops accepting Raft messages from any other process of that
+   * peer, and returns true.
    */
   #release(nodeId: NodeId, bootId: string): boolean {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return true;
     const { applicant } = node;
-    // A process whose boot is saved may be admitted at any moment, without a further question to that member.
+    // This node may be checking a different process of the peer. In the phases `sync` and `members`, it may accept that
+    // process at any moment, without asking the requesting member again. So return false unless that process is gone.
     if (
       applicant?.start.boot.id !== bootId &&
       (applicant?.phase === "sync" || applicant?.phase === "members")
@@ -269,7 +292,8 @@ export class Admission {
     if (other === undefined || other.boot.id === bootId) return true;
     if (node.admitted !== undefined && node.life?.isGone() === false) return false;
     this.#stopCounting(nodeId, node);
-    // The other member relies on this answer. So the old process must pass a new check, even if the new one is refused here.
+    // Forget the old process, so that it is not accepted again automatically if the new one fails its check here. The asking
+    // member relies on the promise that this node ignores the old process. So the old process must pass a new check first.
     if (node.applicant !== undefined) node.applicant.earlier = undefined;
     this.#options.hangUp(nodeId, other.boot.id);
     return true;
@@ -288,12 +312,16 @@ export class Admission {
       if (applicant.phase === "members") this.#hold(nodeId, node, applicant, from);
       else if (applicant.heldBy?.member === from)
         this.#heardOfHold(nodeId, applicant, applicant.heldBy, isReleased);
-      // The member may be gone when the check goes on. So its memory counts now.
+      // Check the peer's new process against what the member `from` remembers of the peer. Do it now, even though the new
+      // process has to wait: that member may be unreachable when the wait ends.
       this.#proveFirst(nodeId, node, applicant, remembered);
     }
   }
 
-  /** Makes a process wait, because `member` still counts another process of the same node. */
+  /**
+   * Suspends the check of a peer's new process (`applicant`), and sends it back to the first phase. Called when `member`
+   * still accepts Raft messages from another process with the same node id.
+   */
   #hold(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, member: NodeId): void {
     const nowMs = this.#options.clock.monotonicMs();
     this.#takeBack(nodeId, node, applicant);
@@ -301,7 +329,10 @@ export class Admission {
     applicant.heldBy = { member, sinceMs: nowMs, askedAtMs: nowMs, heardAtMs: nowMs };
   }
 
-  /** Like `#hold`, for a process that was admitted before the answer of `member` arrived. */
+  /**
+   * Withdraws the admission of a peer's process, and makes it wait (`#hold`). Called when `member` answers, after the
+   * admission, that it still accepts another process of the same node.
+   */
   #holdAdmitted(nodeId: NodeId, node: NodeProcesses, member: NodeId): void {
     const { admitted } = node;
     if (admitted === undefined) return;
@@ -314,12 +345,18 @@ export class Admission {
   #heardOfHold(nodeId: NodeId, applicant: Applicant, hold: Hold, isReleased: boolean): void {
     hold.heardAtMs = this.#options.clock.monotonicMs();
     if (isReleased) applicant.heldBy = undefined;
-    // The member gives up a silent process after `silenceMs`. So a process that it holds for longer does answer.
+    // `hold.member` still accepts another process with the same node id. It would have dropped that process after
+    // `silenceMs` without an answer, and twice that time has passed. So both processes are running: tell the new one to
+    // wait, and report the duplicate.
     else if (hold.heardAtMs - hold.sinceMs > 2 * this.#options.silenceMs)
       this.#tellToWait(nodeId, applicant, `Node ${hold.member} has admitted the other one`);
   }
 
-  /** Like `remembered`, but without a boot that may still be taken back, because no message of it has counted. */
+  /**
+   * Like `remembered`, but leaves out the peer's newest boot (process start) while this node may still undo saving it. The
+   * result then has the boot that was saved before. An undo is possible until this node accepts the first Raft message from
+   * the new process.
+   */
   #rememberedBefore(nodeId: NodeId): Remembered {
     const node = this.#nodes.get(nodeId);
     const undo = node?.applicant?.undo ?? (node?.admitted && node.undo);
@@ -327,8 +364,9 @@ export class Admission {
   }
 
   /**
-   * Undoes the phases `folder` and `sync`. The true folder lacks the boot of a copy. If this node kept that boot, it would
-   * refuse the true folder.
+   * Undoes the phases `folder` and `sync` of a check, and so forgets the boot (process start) that this node saved for
+   * `applicant`. The applicant may run on a copy of the peer's data folder. The original folder does not list the copy's
+   * boot. So if this node kept that boot, it would refuse the original folder as rolled back.
    */
   #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     this.#undo(nodeId, applicant.undo);
@@ -338,7 +376,11 @@ export class Admission {
     applicant.awaited.clear();
   }
 
-  /** Ends an admission that was wrong. If no message of the process has counted, the true folder need not know its boot. */
+  /**
+   * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data folder. If
+   * none of its messages has been used yet, also forgets its start (boot). The original folder has no record of that start,
+   * so this node would otherwise refuse the original.
+   */
   #withdraw(nodeId: NodeId, node: NodeProcesses): void {
     this.#stopCounting(nodeId, node);
     this.#undo(nodeId, node.undo);
@@ -366,8 +408,9 @@ export class Admission {
   }
 
   /**
-   * A data folder records each start of its node. If a start is missing, the folder is a copy or was rolled back. This
-   * method asks the peer to confirm the starts in `toProve`. Called repeatedly. When none is left, begins the next phase.
+   * Asks the peer to confirm that its data folder lists the boots (process starts) in `toProve`. A data folder records each
+   * boot of its node, so a missing boot means that the folder is a copy or was rolled back. Called repeatedly. When all
+   * boots are confirmed, begins the next phase.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -400,7 +443,10 @@ export class Admission {
     this.#awaitMembers(nodeId, applicant);
   }
 
-  /** Repeats the unanswered questions about an admitted peer. A member that was away may know that the peer lost data. */
+  /**
+   * Asks each member that has not answered yet again what it remembers about the peer `nodeId`. That peer has already passed
+   * its check, but a member that was unreachable then may know that the peer has lost data.
+   */
   #askMembersAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
     const { clock, isConnected } = this.#options;
     if (admitted === undefined || unanswered.size === 0 || !isConnected(nodeId, admitted.boot.id)) return;
@@ -413,8 +459,8 @@ export class Admission {
   }
 
   /**
-   * To check the data folder of the node `about`, this node asks another `member` for the last process start, term and log
-   * index that it remembers of that node. Returns false if the request cannot be sent.
+   * Asks `member` for the last process start, term and log index that it remembers of the node `about`. This node uses the
+   * answer to check the data folder of `about`. Returns false if the request cannot be sent.
    */
   #ask(member: NodeId, about: NodeId): boolean {
     const { send, mayAskRelease } = this.#options;
@@ -446,8 +492,8 @@ export class Admission {
   }
 
   /**
-   * The state machine stores the latest process start of each member. Call this when that may have changed for `nodeId`.
-   * This node then checks the peer's data folder again for a rollback, using the new data.
+   * Call this when the state machine may have recorded a new process start (boot) for the peer `nodeId`. Uses that boot to
+   * check again whether the peer's data folder was rolled back.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
@@ -459,8 +505,8 @@ export class Admission {
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
       if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.remembered(nodeId));
     }
-    // The check below applies to the peer process that this node has accepted (`admitted`). A higher `boot.number` means
-    // that the peer has restarted since. Then skip the check: the new process is checked when it connects.
+    // Now check the peer process that this node has already accepted (`admitted`) against the new data. Skip this if `boot`
+    // is newer than that process: the peer has then restarted, and its new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
   }
@@ -494,8 +540,9 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // This node now trusts the peer. Ask what it remembers of the other nodes: that may reveal a rolled-back data folder.
-    // Skip nodes that are still in an early phase of their check. `#askMembers` will ask about them in the phase `members`.
+    // This node now trusts the peer. Ask the peer for the last start, term and log index that it knows of each other node.
+    // An answer may reveal a rolled-back data folder. Skip nodes whose check has not reached the phase `members` yet,
+    // because `#askMembers` asks about them in that phase.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (!this.#ask(nodeId, other) || applicant?.phase !== "members") continue;
@@ -559,7 +606,8 @@ export class Admission {
     const text = refusalText(nodeId, boot, problem);
     if (node.admitted?.boot.id === boot.id) {
       this.#withdraw(nodeId, node);
-      // A process that waits must not fall back to the refused one.
+      // If a new process of this peer is being checked (`applicant`) and fails, this node accepts the `earlier` process
+      // again. Clear `earlier`, so that the process refused here cannot come back in that way.
       if (node.applicant !== undefined) node.applicant.earlier = undefined;
     }
     if (node.applicant?.start.boot.id === boot.id) {

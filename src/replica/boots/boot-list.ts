@@ -18,7 +18,7 @@ import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import type { Boot } from "../../rpc/hello.ts";
 
 const fileName = "boots";
-/** "KVBT" as a little-endian number. */
+/** The magic number of the file: the text "KVBT", read as a little-endian number. */
 const magic = 0x5442_564b;
 const version = 1;
 const headerBytes = 16;
@@ -84,8 +84,8 @@ export class BootList {
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;
-    // If a crash has torn the last record, overwrite it. This is safe: a process contacts no other node before its record
-    // is durable.
+    // If a crash left the last record partly written, overwrite it. This is safe, because no other node knows of that boot:
+    // a process contacts other nodes only after its record is durable.
     if (last > 0 && readBoot(file, last) === undefined) last--;
     if (last > 0 && readBoot(file, last) === undefined) throw damaged(path, last);
     this.boot = { number: last + 1, id };

@@ -38,7 +38,10 @@ interface Known {
   boot: Boot | undefined;
   term: number;
   index: number;
-  /** A disk write copies `term` to `writtenTerm` when it starts. After the sync, that value becomes `durableTerm`. */
+  /**
+   * `writtenTerm` is the value that `term` had when the latest disk write started. `durableTerm` is the value that is
+   * already synced to disk.
+   */
   writtenTerm: number;
   durableTerm: number;
 }
@@ -56,13 +59,19 @@ const version = 2;
 const versionOldest = 1;
 /** The file `admitted` has two slots of this size. Writes alternate between them, so a crash can damage only one. */
 const slotBytes = 8192;
-/** This node saves records of at most this many peers: twice the size of the largest cluster. They fit into `slotBytes`. */
+/**
+ * The maximum number of peers that the file `admitted` describes: twice the size of the largest cluster. The data of that
+ * many peers fits into `slotBytes`.
+ */
 const nodesMax = 128;
 
 export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
-  /** `#noted` grows by 1 for each new start or term of a peer. `#durable` counts how many of these updates are on disk. */
+  /**
+   * `#noted` counts the updates of the peers' records: a peer has a new process start, or a higher term. `#durable` counts
+   * how many of these updates are on disk.
+   */
   #noted = 0;
   #durable = 0;
   #isIndexNew = false;
@@ -70,11 +79,14 @@ export class BootMemory {
   #write: number;
   #logBatch: number;
   /**
-   * Returns the serial number of the last synced write to the Raft log, or 0 until the log is open. This class saves the
-   * number, so that the next start can detect a log that has lost writes.
+   * Returns the number of the last batch (one write to the Raft log) that was synced, or 0 until the log is open. This class
+   * saves that number to disk. If the log ends before that batch at the next start, the log has lost writes.
    */
   #lastBatch: () => number = () => 0;
-  /** Callbacks that wait for a disk write. `run` is called when the count of saved changes (`#durable`) reaches `noted`. */
+  /**
+   * The callbacks that wait for a disk write. `noted` is the number of updates that had been made when the callback was
+   * added. `run` is called once that many updates are on disk (`#durable`).
+   */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
@@ -101,7 +113,8 @@ export class BootMemory {
   }
 
   /**
-   * Reads the file `admitted`, which holds two copies of its data. Returns the newest intact copy. Throws as `open` does.
+   * Reads the file `admitted`, in which this node remembers its peers' process starts. The file holds two copies of the data
+   * (slots). Returns the newest intact one. Throws the same errors as `open`.
    */
   static check(disk: Disk, folder: string): Slot {
     const path = `${folder}/${fileName}`;
@@ -165,8 +178,9 @@ export class BootMemory {
   }
 
   /**
-   * Records that a peer has reached `term`, and saves the record in the background. Returns false if the caller must wait
-   * for that write, with `whenDurable`. Returns true if the term is already on disk, or if the peer is unknown.
+   * Records that a peer has reached `term`, and writes this to disk in the background. Returns true if the term is already
+   * on disk, or if the peer is unknown. Otherwise returns false: the caller must then use `whenDurable` to wait for the
+   * write.
    */
   noteTerm(nodeId: NodeId, term: number): boolean {
     const known = this.#nodes.get(nodeId);
@@ -180,8 +194,9 @@ export class BootMemory {
   }
 
   /**
-   * Remembers that a peer has stored the committed log entries up to `index`. If the peer later restarts without them, its
-   * data folder was rolled back. The next `flush` saves the index to disk.
+   * Records that a peer has stored the committed log entries up to `index`. If the peer later restarts without these
+   * entries, this node knows that the peer's data folder was replaced by an older copy. The next `flush` saves the index to
+   * disk.
    */
   noteIndex(nodeId: NodeId, index: number): void {
     const known = this.#nodes.get(nodeId);

@@ -1,7 +1,6 @@
 /**
- * The messages that members exchange to detect a copied or rolled-back data folder. Each folder lists its boots: the
- * starts of the node's process, each with a number and a random id. A message is a frame with `method.boots` and this
- * body:
+ * The messages that members exchange to detect a copied or rolled-back data folder. Each folder lists its boots: the starts
+ * of the node's process, each with a number and a random id. A message is a frame with `method.boots` and this body:
  *
  *     message       = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused | askRelease | releaseAnswer
  *     askFolder     = kind u8 (1), count u8, boot*            does your list hold these boots? Without boots: are you alive?
@@ -16,7 +15,8 @@
  *     boot          = number varint, boot id
  *     admitted, replicated = boot                             see `Remembered` in boot-rules.ts; all zeros if unknown
  *
- * `released` is 0 while another process of the node may still run. The kinds 7 and 8 belong to level 4.
+ * `askRelease` asks a member to ignore all processes of the node except the one with this boot id. The member answers with
+ * `released` 0 while another process of the node may still run. The kinds 7 and 8 need feature level 4.
  *
  * Example, a question about boot 3: 01 01 03 0123456789ABCDEF.
  */
@@ -43,7 +43,10 @@ export interface ReleaseAnswer {
   /** `nodeId` and `bootId` are copied from the `ask-release` message that this message answers. */
   readonly nodeId: NodeId;
   readonly bootId: string;
-  /** True if the answering member now ignores the Raft messages of all other processes of the node `nodeId`. */
+  /**
+   * True if the answering member now ignores the Raft messages of every process of the node `nodeId`, except the process
+   * `bootId`.
+   */
   readonly isReleased: boolean;
   readonly remembered: Remembered;
 }

@@ -6,7 +6,9 @@ export function nameOf({ number, id }: Boot): string {
   return `its start ${number} (${id})`;
 }
 
-/** Tells an operator why a process is refused. */
+/**
+ * Returns the message that tells an operator why a server process is refused: its data folder is a copy or was rolled back.
+ */
 export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): string {
   const what =
     problem.kind === "boot"
@@ -23,8 +25,8 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
 }
 
 /**
- * Tells an operator that the process `waiting` waits for another process of its node. `reason` says which member has that
- * one.
+ * Returns a message for the operator: two running processes have the same node id, and the process `waiting` must wait until
+ * the other one ends. `reason` is a sentence that names the member that has admitted the other process.
  */
 export function duplicateText(nodeId: NodeId, waiting: Boot, reason: string): string {
   return (

@@ -11,7 +11,10 @@ export interface LifeCheckOptions {
   readonly isConnected: (nodeId: NodeId, bootId: string) => boolean;
 }
 
-/** The interval, in ms, at which this node asks whether a peer's old process still runs, while a new one waits. */
+/**
+ * While a peer's new process waits to be accepted, this node asks at this interval, in ms, whether the peer's old process
+ * still runs.
+ */
 export const askEveryMs = 250;
 
 /** Finds out whether one process of a peer still runs, by pinging it. */
@@ -33,7 +36,8 @@ export class LifeCheck {
     const { clock, send, isConnected, silenceMs } = this.#options;
     if (!isConnected(this.#nodeId, this.bootId)) return true;
     const waitedMs = clock.monotonicMs() - this.#pingedAtMs;
-    // A ping from long ago says nothing about the present.
+    // The process counts as gone if the last ping has had no answer for `silenceMs`. But a much older ping does not show
+    // whether the process runs now, so ignore it and send a new one.
     if (!this.#isAnswered && waitedMs < 4 * silenceMs) return waitedMs >= silenceMs;
     if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-folder", boots: [] })) {
       this.#isAnswered = false;
@@ -47,8 +51,8 @@ export class LifeCheck {
   }
 
   /**
-   * Called when the process has a new connection. The last ping may have been lost with the old connection, so the next ping
-   * is due at once.
+   * Called when the peer's process has reconnected. Makes the next ping due at once, because the last ping may have been
+   * lost with the old connection.
    */
   reconnected(): void {
     this.#isAnswered = true;

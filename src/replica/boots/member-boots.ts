@@ -28,7 +28,10 @@ export interface MemberBootsOptions {
   readonly isMember: (nodeId: NodeId) => boolean;
   /** Returns a node's name for messages: its `host:port` if it is a member, otherwise its node id. */
   readonly nameOf: (nodeId: NodeId) => string;
-  /** Returns the highest feature level that a process of a peer supports, if it has dialled this node. */
+  /**
+   * Returns the highest feature level that the peer's process `bootId` supports. Undefined if that process has no incoming
+   * connection to this node.
+   */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
   readonly links: ProcessLinks;
   /** Called when a peer has passed the check for a copied or rolled-back data folder. Its Raft messages are now accepted. */
@@ -38,15 +41,15 @@ export interface MemberBootsOptions {
 }
 
 /**
- * The maximum size of each set that records which peers have already caused a warning or received a refusal. Without a
- * limit, processes with invented node ids could fill the memory or flood the log.
+ * This node remembers which peers it has already warned about, and which it has sent a refusal. Each such set holds at most
+ * this many peers. Without a limit, processes with invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** The delay in ms before this node disconnects a refused process, so that the process can read the reason. */
 const hangUpAfterMs = 100;
 /**
- * The number of ticks between two saves of the log indexes that the peers have acknowledged. With these indexes, this node
- * notices if a peer later loses entries. More frequent saves would slow down the syncs of the Raft log.
+ * Once in this many ticks, this node saves to disk the log index that each peer has acknowledged. With these indexes, it
+ * notices if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
 /** From this feature level on, members understand the message `ask-release`. */
@@ -74,12 +77,18 @@ export class MemberBoots {
   readonly #toldProcesses = new Set<string>();
   /** The peers that have said that they refuse this process. Used to log only one warning for each of them. */
   readonly #refusalNotices = new Set<NodeId>();
-  /** Forged handshakes could flood the log. So warnings and informational lines (`#news`) both have a rate limit. */
+  /**
+   * Rate-limited logs for warnings (`#warnings`) and for informational lines (`#news`). Without a limit, forged handshakes
+   * could flood the log.
+   */
   readonly #warnings: RateLimitedLog;
   readonly #news: RateLimitedLog;
   #isCondemned = false;
   #ticks = 0;
-  /** The last term in which this node, as the leader, made sure that the log has each member's latest process start. */
+  /**
+   * Once per term, a leader proposes the members' process starts (boots) that the replicated state still lacks. This is the
+   * last term in which this node has done that check.
+   */
   #proposedTerm = 0;
   #isProposalDue = true;
   #seenChanges = -1;
@@ -111,7 +120,7 @@ export class MemberBoots {
 
   /**
    * Called when a peer connects. Returns a refusal if this node already knows that the peer's data folder is a copy or was
-   * rolled back. Otherwise returns undefined. The caller must then call `met`, which starts to check the peer's folder.
+   * rolled back. If the result is undefined, the caller must call `met`, which starts to check the peer's folder.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -188,7 +197,8 @@ export class MemberBoots {
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
-    // Nothing is built on a pre-vote, and a process that waits sends them all the time.
+    // For a pre-vote request, call `isAdmitted` instead of `counts`, so that the sender's admission can still be undone. A
+    // pre-vote changes no Raft state, and a process that waits for its admission sends pre-votes all the time.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "heartbeat") {
@@ -238,15 +248,16 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues to check restarted peers for a rolled-back data folder. Also saves the facts
-   * that future checks need: this node's records of its peers go to disk, and a leader writes each member's latest start to
-   * the Raft log.
+   * Called several times a second. Continues the checks of whether a restarted peer uses a rolled-back data folder. Also
+   * saves what future checks need:
+   * - This node writes what it knows about its peers to disk.
+   * - A leader writes each member's latest boot (process start) to the Raft log.
    */
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
-    // If the replicated state lacks the latest process start of a member, the leader proposes it. The leader checks this
-    // once per term, and again when a peer's new process has passed the checks.
+    // The leader records each member's latest process start in the replicated state. It looks for missing starts once per
+    // term, and again when a peer's new process has passed the check of its data folder.
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -287,8 +298,9 @@ export class MemberBoots {
   }
 
   /**
-   * Proposes a log entry with each member's latest process start (boot) that this leader has accepted. A data folder that
-   * lacks this start was rolled back. Through the log, even a node that joins later can detect such a folder.
+   * Proposes a log entry that records each member's latest process start (boot) that this leader has accepted. If a member's
+   * data folder later lacks the recorded start, the folder was rolled back. The start is in the log so that even a node that
+   * joins later can detect this.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;

@@ -6,7 +6,8 @@ import { LifeCheck, type LifeCheckOptions } from "./life-check.ts";
  * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases, in
  * this order:
  *
- * - `earlier`: this node waits until the peer's previous process no longer answers this node or the member in `heldBy`.
+ * - `earlier`: this node waits until the peer's previous process has stopped answering. If another member still accepts that
+ *   process (`heldBy`), this node also waits for that member to drop it.
  * - `folder`: the peer proves that its data folder lists each of its boots (starts) that this node remembers.
  * - `sync`: this node saves the peer's new boot to disk.
  * - `members`: the other members stop accepting the previous process, and say what they remember of the peer.
@@ -22,64 +23,98 @@ export interface Applicant {
   /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for retries. */
   askedAtMs: number;
   /**
-   * The boots (process starts) that the peer must still find in its data folder, by boot id. Members remember these boots.
-   * If the peer cannot find one, its folder is a copy or was rolled back.
+   * Earlier boots (process starts) of the peer that members remember, by boot id. The peer has yet to confirm that its data
+   * folder lists them. If one is missing there, the folder is a copy or was rolled back.
    */
   readonly toProve: Map<string, Boot>;
-  /** The check waits for the answers of these members, each until its own deadline (monotonic clock, in ms). */
+  /**
+   * The members whose answers this node still awaits before it accepts the new process. Each value is the deadline for that
+   * member's answer (monotonic clock, in ms).
+   */
   readonly awaited: Map<NodeId, number>;
-  /** Nodes that are not known members share this deadline. Otherwise a series of them could delay the check for ever. */
+  /**
+   * The deadline in `awaited` for each node that connects during the check and is not a known member. These nodes share one
+   * deadline. If each got its own, new nodes could keep connecting and delay the check for ever.
+   */
   strangersDueMs: number;
-  /** Set from the phase `sync` on. */
+  /**
+   * The data for restoring the peer's previously saved boot if the check fails. Undefined before the phase `sync`, which
+   * saves the new boot.
+   */
   undo: Undo | undefined;
-  /** Pings this process when another process of the peer wants its place. */
+  /** Checks with pings whether this process still runs. Used when another process claims the same node id. */
   readonly life: LifeCheck;
-  /** The members that were asked with `ask-release`, and not with the older `ask-member`. */
+  /**
+   * The members to which this node has sent `ask-release`, which asks them to stop accepting the peer's other processes.
+   * Members that are too old for this message get `ask-member` instead, and are not in this set.
+   */
   readonly askedToRelease: Set<NodeId>;
   heldBy: Hold | undefined;
   isToldToWait: boolean;
 }
 
-/** The processes that claim one node id, as this node knows them. */
+/**
+ * What this node knows about the processes that use one peer's node id. There can be several, for example after the peer has
+ * restarted or its data folder was copied.
+ */
 export interface NodeProcesses {
   /** The only process with this node id from which this node accepts Raft messages. */
   admitted: ProcessStart | undefined;
-  /** Pings the process that this node has admitted last. */
+  /** Checks with pings whether the most recently accepted process of this peer still runs. */
   life: LifeCheck | undefined;
   /**
-   * The peer's boot that was on disk before this node accepted the process `admitted`. If this node later refuses that
-   * process, it saves the old boot again. Cleared when this node accepts the first Raft message from `admitted`.
+   * The peer's boot (process start) that this node had on disk before it saved the boot of `admitted`. If this node refuses
+   * `admitted` later, it restores the old boot. Cleared at the first Raft message from `admitted`, except for a pre-vote
+   * request.
    */
   undo: Undo | undefined;
   applicant: Applicant | undefined;
-  /** The members that have given up each other process for the one that was checked last. */
+  /**
+   * The members that have confirmed that they ignore all processes of this peer, except the one that this node checked last.
+   * See `ask-release` in boot-messages.ts.
+   */
   readonly releasedBy: Set<NodeId>;
-  /** The processes that wait for their check, in the order of their turns. This node checks one at a time. */
+  /** The peer's processes that wait to be checked, next one first. This node checks only one process of a peer at a time. */
   waiting: ProcessStart[];
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * The boots (process starts) that the peer must still find in its data folder, although this node has already accepted the
-   * peer. If one is missing, the folder was rolled back.
+   * Earlier boots (process starts) of the peer that this node asks it about after it has already accepted the peer. The peer
+   * has yet to confirm that its data folder lists them. If one is missing there, the folder was rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
-  /** When this node asks the peer about `lateProofs` again, because a request may be lost (monotonic clock, in ms). */
+  /**
+   * When this node asks the peer again whether its data folder lists the boots in `lateProofs` (monotonic clock, in ms). It
+   * repeats the question because the earlier one may have been lost.
+   */
   lateProofsDueMs: number;
-  /** The members that have not said what they remember of the peer, and when to ask each again (monotonic clock, in ms). */
+  /**
+   * The members that have not yet answered this node's question about the peer's last known start, term and log index. The
+   * value is the time at which to ask that member again (monotonic clock, in ms).
+   */
   readonly unanswered: Map<NodeId, number>;
 }
 
-/** The data for taking back the boot that this node has saved for a peer. */
+/**
+ * Before this node accepts a peer's new process, it saves that process's boot (start) to disk. `Undo` holds the data to
+ * revert that change, for example if the process is refused later.
+ */
 export interface Undo {
-  /** The boot that this node had saved for the peer before. */
+  /** The peer's boot (process start) that this node had on disk before it saved the new one. Undefined if there was none. */
   readonly savedBefore: Boot | undefined;
 }
 
-/** A member has answered that it still counts another process of the peer. Times are of the monotonic clock, in ms. */
+/**
+ * The reason why a peer's new process must wait: `member` has answered that it still accepts another process with the same
+ * node id. All times are in ms on the monotonic clock.
+ */
 export interface Hold {
   readonly member: NodeId;
-  /** When the member gave that answer first. */
+  /** When `member` first answered that it still accepts Raft messages from another process of the peer. */
   readonly sinceMs: number;
-  /** When this node last asked the member again, and when the member last answered. */
+  /**
+   * `askedAtMs` is when this node last asked `member` to stop accepting the peer's other process. `heardAtMs` is when
+   * `member` last answered.
+   */
   askedAtMs: number;
   heardAtMs: number;
 }
@@ -121,10 +156,16 @@ export function noProcesses(): NodeProcesses {
   };
 }
 
-/** Only a few processes of one node can be connected at a time, so the older ones of a longer list are gone. */
+/**
+ * At most this many processes of one peer may wait to be checked. Above this limit, the oldest are dropped. They are gone
+ * anyway, because only a few processes of one node can be connected at a time.
+ */
 const waitingMax = 8;
 
-/** Gives a process the next turn. After several restarts, the newest process is the one that still runs. */
+/**
+ * Puts a peer's process at the front of the queue of processes that wait to be checked. The newest goes first because, if
+ * the peer has restarted several times, only its newest process still runs.
+ */
 export function addWaiting(node: NodeProcesses, start: ProcessStart): void {
   const others = node.waiting.filter(({ boot }) => boot.id !== start.boot.id);
   node.waiting = [start, ...others].slice(0, waitingMax);

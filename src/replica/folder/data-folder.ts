@@ -54,7 +54,10 @@ export class DataFolder {
   readonly #config: ServerConfig;
   readonly #report: (line: string) => void;
   #log: Persister | undefined;
-  /** Called when `memory` cannot write its file. That file records the last known start, term and log index of each peer. */
+  /**
+   * Called when `memory` (the `BootMemory`) cannot write its file. That file records the last known process start, term and
+   * log index of each peer.
+   */
   failed: (error: Error) => void = () => {};
 
   constructor(env: Env, config: ServerConfig, identity: Identity, report: (line: string) => void) {
@@ -266,7 +269,10 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
   return new KvraftError("CORRUPTION", `Cannot use "${logFolder(dataDir)}": ${why}; ${replaceNodeAdvice}`);
 }
 
-/** The index and term given to the state of a restored backup. The log of the new cluster begins after this entry. */
+/**
+ * The log entry (index and term) that counts as the last applied one in a store that was restored from a backup. The log of
+ * the new cluster begins after this entry.
+ */
 export const restoredEntry: Applied = { index: 1, term: 1 };
 
 /** Returns the feature level of a new cluster: the highest that all its founding members support. */
@@ -274,7 +280,10 @@ export function foundingLevel({ list }: Members): number {
   return list.length === 0 ? 1 : Math.min(...list.map(({ level = 1 }) => level));
 }
 
-/** Returns the entries with which the log of a new cluster begins: see `DataFolder.bootstrap`. */
+/**
+ * Returns the first entries of a new cluster's log, starting at `index`: the list of members, and then a command that sets
+ * the feature level, if that is above 1. See `DataFolder.bootstrap`.
+ */
 function foundingEntries(members: Members, index: Index): Entry[] {
   const entries: Entry[] = [{ kind: "config", term: 1, index, data: encodeMembers(members) }];
   const level = foundingLevel(members);

@@ -39,14 +39,15 @@ import { type Members, noMembers, readMembers, writeMembers } from "../members/m
 export type FormationState = "alone" | "forming" | "formed" | "joined";
 
 /**
- * A folder that is made from a backup has two more states, before a server starts on it:
+ * The state of a data folder. A folder that is restored from a backup passes through two extra states before a server first
+ * starts on it:
  *
  * - `restoring`: the backup is being written into the folder.
- * - `prepared`: the backup is complete.
+ * - `prepared`: the backup is completely written.
  */
 export type FolderState = FormationState | "restoring" | "prepared";
 
-/** The backup that `snapshot restore` has written into the folder. */
+/** Describes the backup from which `kvraft snapshot restore` has filled this data folder. */
 export interface Origin {
   /** The checksum of the backup: 64 hexadecimal digits. */
   readonly checksum: string;

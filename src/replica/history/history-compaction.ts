@@ -27,18 +27,18 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/** The leader looks for old revisions to discard every 5 s: `History.leastMs` (one minute) divided by this number. */
+/** How many times per `History.leastMs` (one minute) the leader looks for old revisions to discard: every 5 s. */
 const looksPerLeast = 12;
 /**
- * The longest time for which the leader delays discarding a revision that clients still read, in units of `History.leastMs`
+ * The leader delays discarding a revision while clients still read it, but for at most this many times `History.leastMs`
  * (one minute).
  */
 const heldLeasts = 10;
 /** The history may grow to this multiple of its size limit while the leader keeps old revisions that clients still read. */
 const heldBytesFactor = 2;
 /**
- * For how long a new leader treats all revisions as in use: 30 s, as a fraction of `History.leastMs` (one minute). A new
- * leader does not know which revisions the clients are reading until they reconnect.
+ * A new leader treats all revisions as in use for this fraction of `History.leastMs`: half of one minute, so 30 s. It cannot
+ * know which revisions the clients are reading until they reconnect.
  */
 const newLeaderLeasts = 0.5;
 
@@ -61,7 +61,10 @@ export class HistoryCompaction {
   #leading = { term: 0, sinceMs: 0 };
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
-  /** At `atMs`, this class last requested a memtable flush. The flush lets the store free the history before `revision`. */
+  /**
+   * The last memtable flush that this class requested, and when (`atMs`). That flush lets the store free the history before
+   * `revision`.
+   */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
   constructor(options: HistoryCompactionOptions) {
@@ -126,8 +129,9 @@ export class HistoryCompaction {
   }
 
   /**
-   * Requests a memtable flush after old revisions were discarded, at most once per `history.leastMs`. The store can free
-   * their disk space only after a flush has saved the new `compactRevision`. An idle store rarely flushes by itself.
+   * Requests a memtable flush after old revisions were discarded, so that the store can free their disk space. It can do so
+   * only after a flush has saved the new `compactRevision`, and an idle store rarely flushes by itself. Requests at most one
+   * flush every `history.leastMs` ms.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;

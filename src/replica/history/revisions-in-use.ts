@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 
 /**
- * The number of periods into which `RevisionsInUse` splits `useMs`, the time for which a revision counts as in use after a
- * read. The class remembers only the lowest revision of each period.
+ * A revision counts as in use for `useMs` after a client has read it. `RevisionsInUse` splits that time into this many
+ * periods, and remembers only the lowest revision that was read in each.
  */
 const parts = 8;
 
@@ -26,7 +26,7 @@ export class RevisionsInUse {
     this.#partMs = useMs / parts;
   }
 
-  /** Records that a client has read one page of a range at `revision`. */
+  /** Records that a client is using `revision`, for example because it has just read a page of a range at that revision. */
   note(revision: number): void {
     this.#advance();
     const at = this.#part % parts;

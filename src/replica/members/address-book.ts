@@ -5,19 +5,22 @@ import { peerAddressIn } from "./profile.ts";
 
 /** The new address of a member that has moved. It overrides the outdated address in the list of members. */
 interface Note {
-  /** The outdated address, as the list of members shows it. Once the list shows another address, this note is ignored. */
+  /**
+   * The member's outdated address, as the list of members shows it. Once the list shows a different address for the member,
+   * this whole `Note` is ignored.
+   */
   readonly listed: string;
   readonly address: string;
   /**
-   * Undefined while this node uses `address`. If it fails to reach the member there, it goes back to the old address, and
-   * ignores `address` until this time (monotonic ms).
+   * Undefined while this node dials the member at the new `address`. If such a dial fails, this node goes back to `listed`,
+   * and does not accept `address` again before this time (monotonic ms).
    */
   readonly notBeforeMs: number | undefined;
 }
 
 /**
  * For how many ms this node ignores a member's new address after a dial to that address has failed. Meanwhile it uses the
- * address in the list of members. Without this pause, it would keep switching between the two.
+ * address in the list of members. Without this pause, the node would keep switching between the two addresses.
  */
 const retryAfterMs = 5_000;
 
@@ -54,8 +57,8 @@ export class AddressBook {
   }
 
   /**
-   * Call when a dial to `address` did not reach the member. If that was the member's new address, goes back to the address
-   * in the list of members, and returns true.
+   * Call when a dial to `address` did not reach the member. If `address` is the new address that this book holds for the
+   * member, the book falls back to the address in the list of members, and returns true.
    */
   missed(member: Member, address: string): boolean {
     const note = this.#noteOf(member);

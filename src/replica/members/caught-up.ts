@@ -1,7 +1,9 @@
 import type { Progress } from "../../raft/progress.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 
-/** A learner may become a voter when it is at most this many log entries behind. Such a gap closes quickly. */
+/**
+ * A learner may become a voter when it is at most this many log entries behind. It can catch up on so few entries quickly.
+ */
 const learnerLagEntriesMax = 5_000;
 /**
  * A learner may become a voter when its log is at most this many bytes behind. The limit is twice `windowBytesMax`,

@@ -60,7 +60,8 @@ export class KnownMembers {
   }
 
   /**
-   * Whether this node is in the last configuration that it has applied. False on a new server until it has nearly caught up.
+   * Whether this node is a member in the last configuration that it has applied. On a new server, this is false until the
+   * server has applied the entry that added it, that is, until it has nearly caught up.
    */
   get hasAppliedOwnMembership(): boolean {
     return this.#applied.list.some((member) => member.nodeId === this.#options.nodeId);
@@ -84,7 +85,8 @@ export class KnownMembers {
   }
 
   /**
-   * Adds the sender of a snapshot to the peers to dial. Returns true if its id or address differs from the last sender's.
+   * Remembers the node that sends a snapshot, so that this node connects to it like to a peer. Returns true if its id or
+   * address differs from that of the previous sender.
    */
   dialSource(source: PeerAddress): boolean {
     const isNew = this.#source?.nodeId !== source.nodeId || this.#source.address !== source.address;
@@ -93,8 +95,8 @@ export class KnownMembers {
   }
 
   /**
-   * Undoes `dialSource`. Call it after a snapshot is installed. From then on, this node dials the snapshot's sender only if
-   * the sender is in the list of members.
+   * Removes the snapshot's sender, which `dialSource` has added, from the peers to dial. Call it after the snapshot is
+   * installed. From then on, this node dials the sender only if it is in the list of members.
    */
   forgetSource(): void {
     this.#source = undefined;

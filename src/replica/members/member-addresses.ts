@@ -14,7 +14,7 @@ export interface MemberAddressesOptions {
   readonly nodeId: NodeId;
   /** This node's own entry in the setting `servers`. */
   readonly address: ListedServer;
-  /** All servers in the settings of this node. */
+  /** All entries of the setting `servers` in this node's configuration. */
   readonly listed: readonly ListedServer[];
   /** Returns the members in the configuration that Raft uses now. */
   readonly members: () => readonly Member[];
@@ -85,7 +85,10 @@ export class MemberAddresses {
       .flatMap((name) => parseAddress(name) ?? []);
   }
 
-  /** Records that a peer is at `address`. The peer announced this address in a handshake, or this node reached it there. */
+  /**
+   * Records `address` as a peer's current address. Call it when the peer has announced the address in a handshake, or when
+   * this node has reached the peer there.
+   */
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);
     if (member === undefined || address === undefined || address === this.#own) return;

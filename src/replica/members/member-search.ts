@@ -16,7 +16,7 @@ export interface MemberSearchOptions {
   readonly met: (nodeId: NodeId, address: string) => void;
 }
 
-/** The interval, in ms, at which this node tries all addresses to which an unreachable member may have moved. */
+/** How often this node searches for unreachable members at other addresses, in ms. Each search tries all candidates. */
 const everyMs = 500;
 
 /**

@@ -6,7 +6,7 @@ import type { NodeId } from "../../raft/types.ts";
 import { type Member, type Members, membersOf, type RemovedMember } from "./members.ts";
 import type { Profile } from "./profile.ts";
 
-/** Learners that become voters, and members that leave. */
+/** A change of the members: the learners to promote to voters, and the members to remove. */
 export interface VoterChange {
   readonly promote: readonly NodeId[];
   readonly remove: readonly NodeId[];

@@ -71,7 +71,8 @@ export class ExitDetector {
 }
 
 /**
- * After a lost connection, this node has this many ms to detect that the peer's process has exited. The purpose is to start
- * an election early. A later result is useless, because the normal election timeout has passed by then.
+ * After a connection to a peer is lost, this node tries for at most this many ms to find out whether the peer's process has
+ * exited. Knowing that lets it start an election early. A later result is useless, because the normal election timeout has
+ * passed by then.
  */
 const detectMsMax = 1000;

@@ -26,8 +26,9 @@ export interface PeerOptions {
   /** `host:port` where clients reach this node. Sent in each handshake if it differs from `address`. */
   readonly clientAddress?: string;
   /**
-   * Identifies this start of the node's process, and has the term and last log index that the process found on disk. The
-   * node sends this in each handshake. Peers use it to detect that the data folder was replaced by an older copy.
+   * Identifies this start of the node's process. Also contains the term and the last log index that the process found on
+   * disk at startup. The node sends this in each handshake. Peers use it to detect that the data folder was replaced by an
+   * older copy.
    */
   readonly start?: ProcessStart;
   /** The highest feature level that this node supports. The default is 1. */
@@ -69,8 +70,8 @@ export interface PeerOptions {
    */
   readonly missed?: (nodeId: NodeId, address: string, found: NodeId | undefined) => void;
   /**
-   * Called when a peer refuses a dial, because this node was removed from the cluster. This node goes on dialling, so
-   * this may be called again. Never called while a method of `Peers` runs.
+   * Called when a peer refuses this node's connection and says that this node was removed from the cluster. This node keeps
+   * trying to connect, so the callback may be called again. It is never called from inside a method of `Peers`.
    */
   readonly removed?: (text: string) => void;
   /**
@@ -140,7 +141,7 @@ export class Peer {
 
   /**
    * Sends a message at once to the peer process `bootId`. Returns false if it is not connected, or the send queue is full.
-   * Raft messages require that the peer has passed the check of its data folder (admission.ts). This method does not.
+   * Unlike Raft messages, this message is sent even if the peer has not passed the check of its data folder (admission.ts).
    */
   tellProcess(bootId: string, method: number, write: (body: ByteWriter) => void): boolean {
     if (!this.isDialled(bootId) || !this.#ends.control.send(method, write)) return false;
@@ -170,7 +171,10 @@ export class Peer {
     return this.isMet && this.#ends.control.isReady;
   }
 
-  /** Called when the peer has dialled this node, which proves that its process runs. */
+  /**
+   * Called when the peer has connected to this node. This proves that its process runs, so stop checking whether it has
+   * exited.
+   */
   cameBack(): void {
     this.#exitDetector.cameBack();
   }
@@ -183,7 +187,8 @@ export class Peer {
 
   call(method: number, write: (body: ByteWriter) => void, timeoutMs: number): Promise<CallResult> {
     if (this.#mayUse("bulk")) return this.#ends.bulk.call(method, write, timeoutMs);
-    // There is no checked connection to the peer. Do not queue the request: a different node may answer the next dial.
+    // No handshake has confirmed the peer's node id on this connection. Fail the request instead of queueing it, because the
+    // next connection to this address may reach a different node.
     const text = `Cannot call ${this.#name}: node ${this.#nodeId} is not connected`;
     return Promise.resolve(notConnected(text));
   }

@@ -6,15 +6,15 @@ const absentMsMax = 5_000;
 
 /** Counts leader changes. Warns once per outage if the cluster stays without a leader or a member stays unreachable. */
 export class ClusterWatch {
-  /** The number of terms in which this node has known a leader. */
+  /** Counts leader changes: it rises by 1 for each term in which this node sees a leader. */
   leaderChanges = 0;
   readonly #clock: Clock;
   readonly #replica: Replica;
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * The start time of each current outage, in monotonic ms. Infinity means that the warning was already logged. The key is
-   * the unreachable peer. For the outage "no leader is known", the key is `#replica`.
+   * The start time of each current outage, in monotonic ms, or Infinity once the warning about it was logged. The map key is
+   * the unreachable peer. For the outage "no leader is known", the object `#replica` serves as the key.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

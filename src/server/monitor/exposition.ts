@@ -47,7 +47,7 @@ export class Exposition {
     for (const [labels, value] of listOf(samples)) this.#sample(name, labels, value);
   }
 
-  /** Writes a counter. `name` and `help` follow the same rules as for `gauge`. */
+  /** Writes a counter. Pass `name` without the prefix `kvraft_`. `help` must not contain a quote, backslash or line feed. */
   counter(name: `${string}_total`, help: string, samples: Samples<number>): void {
     this.#family(this.#isOpenMetrics ? name.slice(0, -"_total".length) : name, help, "counter");
     for (const [labels, value] of listOf(samples)) this.#sample(name, labels, value);

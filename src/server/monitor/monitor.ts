@@ -77,8 +77,8 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    // Compare this machine's clock with the cluster's wall clock only if the cluster's clock is set (`wallOffsetMs` is not
-    // 0) and running. That clock runs only under a leader, and `isReady` shows that there is one.
+    // Report the clock offset only if the cluster's wall clock is valid. It must have been set (`wallOffsetMs` is not 0),
+    // and it must be running. It runs only while there is a leader, which `isReady` implies.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);

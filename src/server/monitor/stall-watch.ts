@@ -7,8 +7,8 @@ export type StallPart = (typeof stallParts)[number];
 /** The event loop, the log or the store is reported as stalled after this many ms without progress. */
 const stallMsMin = 1_000;
 /**
- * How long a stall of the event loop is still reported after it has ended, in ms. During the stall itself, the server cannot
- * answer health probes.
+ * After a stall of the event loop has ended, health probes still report it for this many ms. Otherwise no probe would see
+ * the stall, because the server cannot answer during it.
  */
 const loopStallShownMs = 3_000;
 
@@ -55,8 +55,9 @@ export class StallWatch {
       this.stalledMs.loop = 0;
       this.#update("loop", pauseMs);
     } else if (nowMs - this.#resumedMs >= loopStallShownMs) this.stalledMs.loop = 0;
-    // Measure how long the current log write has taken. Leave out the time up to the last stall of the event loop: such a
-    // stall makes a healthy disk look slow. If the log was already reported as stalled, count the whole time.
+    // Measure how long the current log write has taken. Count only the time since the event loop's last stall ended, because
+    // such a stall makes a healthy disk look slow. But if the log is already reported as stalled, count from the start of
+    // the write.
     const sinceMs =
       this.stalledMs.log > 0 ? meter.writeBeganMs : Math.max(meter.writeBeganMs, this.#resumedMs);
     this.#update("log", nowMs - sinceMs);

@@ -8,7 +8,10 @@ export const signingKeyLifeMs = 24 * tokenLifeMs;
 export const hashesMax = 128;
 /** The maximum number of passwords that one IP address may queue for hashing, so that one attacker cannot fill the queue. */
 export const addressHashesMax = 16;
-/** While the server checks a password, this many more logins with the same user name and IP address may wait for it. */
+/**
+ * While the server checks the password of a login, further logins with the same user name and IP address wait for that
+ * check. At most this many may wait; more are refused.
+ */
 export const followingLoginsMax = 64;
 /** This many consecutive wrong passwords cause no delay, because people mistype. Further ones throttle the logins. */
 export const freeFailures = 2;

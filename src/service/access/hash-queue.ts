@@ -1,16 +1,18 @@
 import { addressHashesMax, hashesMax } from "./access-limits.ts";
 
 export interface HashJob {
-  /** Starts the computation. At its end, the owner of the job calls `HashQueue.next`. */
+  /** Starts hashing the password. When the hash is finished, the code that added the job must call `HashQueue.next`. */
   readonly run: () => void;
-  /** Called instead of `run` when the queue has no room for the job, at once or later. */
+  /**
+   * Called instead of `run` if the queue rejects the job when it is added, or later evicts it to make room for another job.
+   */
   readonly drop: () => void;
 }
 
 /**
- * The queue of passwords that wait to be hashed with argon2id. One job runs at a time, and the clients' IP addresses take
- * turns. When the queue is full, it drops a job of the address with the most jobs. So many requests from a few addresses
- * cannot block the logins from other addresses.
+ * The queue of passwords that wait to be hashed with argon2id. One job runs at a time, and the clients' IP addresses are
+ * served round-robin. When the queue is full, it drops a job of the address with the most jobs. This way, a flood of
+ * requests from a few addresses cannot block the logins from other addresses.
  */
 export class HashQueue {
   /** The waiting jobs of each address. The address whose turn is next comes first. */
@@ -40,7 +42,7 @@ export class HashQueue {
     jobs.shift()!.run();
   }
 
-  /** Forgets all waiting jobs, without a call of `drop`. */
+  /** Removes all waiting jobs, without calling their `drop` callbacks. */
   clear(): void {
     this.#waiting.clear();
     this.#count = 0;

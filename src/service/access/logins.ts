@@ -105,8 +105,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // A client without a login may make this request, but a client with an expired login must get an error. The request
-      // type `users-status` is always permitted. So if there is a login, check it as for `status`, which needs a valid one.
+      // Accept a client that never logged in, but refuse one whose login has expired. To get this result, the check borrows
+      // the rules of two request types: `users-status` is always permitted, and `status` needs a valid login.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

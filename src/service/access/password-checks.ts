@@ -103,9 +103,9 @@ export class PasswordChecks {
           for (const each of later) this.check(each);
         }),
       drop: () => {
-        // The answer "busy" does not count as a failed login. But the fast check above would still accept the right
-        // password. So an attacker could guess without any delay, and read "busy" as "wrong". To prevent that, delete the
-        // cached digest.
+        // The queue has no room, so the answer is "busy". Also delete the cached digest, to prevent password guessing. With
+        // the digest, the fast check above would accept the right password, and only wrong ones would get "busy". That
+        // answer does not count as a failed login, so an attacker could guess without any delay.
         if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
         for (const each of [attempt, ...later]) each.done(busy);

@@ -40,7 +40,8 @@ export class ConfigurationChanges {
    */
   propose(replyTo: ReplyTo, wanted: Members): boolean {
     const { members, driver } = this.#options;
-    // An earlier membership change is still in its joint phase. The client may retry once that change is complete.
+    // Refuse while an earlier membership change is still in its joint phase. The client may retry once that change is
+    // complete.
     if (isJoint(members())) {
       this.refuseAsChanging(replyTo);
       return false;

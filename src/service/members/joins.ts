@@ -76,7 +76,8 @@ export class Joins {
    * Returns why a join request is refused, or undefined if it is allowed.
    *
    * A new server must not use the address or name of an active member. Such a server probably runs with a copy of that
-   * member's configuration file. But an existing member may take another member's address: their node ids still differ.
+   * member's configuration file. A node that is already a member may move to another member's address, because the node ids
+   * still tell the two apart.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
     const { members, raft } = this.#options;

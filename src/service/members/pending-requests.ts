@@ -25,7 +25,7 @@ export interface PendingRequestsOptions {
   readonly replies: Replies;
 }
 
-/** The requests about members or the leadership that wait for their outcome. */
+/** Holds the requests to change the members or to transfer the leadership, until their outcome is known. */
 export class PendingRequests {
   readonly #options: PendingRequestsOptions;
   #pending: PendingRequest[] = [];

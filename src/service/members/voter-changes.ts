@@ -48,8 +48,9 @@ export class VoterChanges {
   }
 
   /**
-   * Returns a function that tests whether a member is alive. The member must have replied within the last two election
-   * timeouts (Raft's `isHeard`). It must also have replied after this call of `heardSinceNow`.
+   * Returns a function that tests whether a member is alive. A member counts as alive if both are true:
+   * - It has replied within the last two election timeouts (Raft's `isHeard`).
+   * - It has replied since `heardSinceNow` was called.
    *
    * Without the second rule, a member that has just crashed would count as alive. A membership change could then leave the
    * cluster without a live majority.
@@ -67,9 +68,9 @@ export class VoterChanges {
   }
 
   /**
-   * Starts a membership change. To see that the change can commit, the leader first waits until both conditions hold:
-   * - A majority of the voters of the new configuration has replied.
-   * - Every learner that will become a voter has replied.
+   * Starts a membership change. To make sure that the change can commit, the leader first waits until both conditions hold:
+   * - A majority of the voters of the new configuration has replied to the leader.
+   * - Every learner that will become a voter has replied to the leader.
    *
    * Refuses the change if the needed members seem to be down, or do not reply within `answerMsMax`.
    */
@@ -99,7 +100,8 @@ export class VoterChanges {
   }
 
   /**
-   * Predicts whether `#hasEnough` will become true. Assumes that each member that has responded recently will respond again.
+   * Predicts whether enough members will reply to this leader to allow `change` (see `#hasEnough`). Assumes that each member
+   * that has replied recently will reply again.
    */
   #mayGetEnough(change: VoterChange): boolean {
     const { raft, nodeId } = this.#options;

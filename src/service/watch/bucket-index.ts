@@ -3,8 +3,8 @@ import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { Bucket } from "./watcher.ts";
 
 /**
- * The index groups watchers by key prefix, and cuts each prefix to this many bytes. Finding the watchers of a key takes a
- * lookup for each prefix length, so this limits the number of lookups.
+ * The maximum length of a key prefix in `BucketIndex`, which groups watchers by prefix. Longer prefixes are truncated.
+ * Finding the watchers of a key takes one lookup per prefix length in use, so this limits the number of lookups.
  */
 const prefixBytesMax = 128;
 
@@ -22,15 +22,15 @@ interface Table {
 }
 
 /**
- * Finds the watchers of a changed key. Watchers with the same key prefix share a `Bucket`. For each prefix length in use, a
- * search hashes that many bytes of the key, and looks up the bucket.
+ * Finds the watchers of a changed key. Watchers with the same key prefix share a `Bucket`. For each length that a watched
+ * prefix has, a search hashes that many leading bytes of the key, and looks up the bucket by that hash.
  *
- * The search may find too many watchers. So each watcher must still check that the key is in its range.
+ * The search may return false positives. So each watcher must still check that the key is in its range.
  */
 export class BucketIndex {
   /** Each table holds the watched key prefixes of one length. Tables with shorter prefixes come first. */
   readonly #tables: Table[] = [];
-  /** The serial number of the newest bucket. Buckets are numbered 1, 2, 3 and so on. */
+  /** The serial number of the newest `Bucket` (a group of watchers with the same key prefix). The first one has number 1. */
   lastNumber = 0;
 
   /**

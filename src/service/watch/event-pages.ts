@@ -12,9 +12,9 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * A page (batch) of events ends just before a revision that is a multiple of this number, if the page is at least a quarter
- * full. This brings watchers to the same revision, where they can share pages.
- * Example: two watchers start at the revisions 5 and 20. If both first pages end at 127, they can share the next page.
+ * Aligns the pages (batches of events) of different watchers, so that they can share pages. Once a page is at least a
+ * quarter full, it ends just before the next revision that is a multiple of this number. Example: two watchers start at the
+ * revisions 5 and 20. If both first pages end at 127, they can share the next page.
  */
 const alignedRevisions = 128;
 

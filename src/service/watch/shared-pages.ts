@@ -23,8 +23,8 @@ export class SharedPages {
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
-    // A page with `isNewest` ends at the revision that was current when the page was built, so it is usually small. Reuse it
-    // only for `sharedMs`. A watcher that comes later needs larger pages, or it would never catch up.
+    // A page with `isNewest` holds only the events that existed when it was built, so it is usually small. Reuse it for at
+    // most `sharedMs`. A watcher that asks later is further behind, and would never catch up with such small pages.
     return kept.step.isNewest && nowMs - kept.atMs > sharedMs ? undefined : kept.step;
   }
 
@@ -51,7 +51,7 @@ function isSame(a: Selection, b: Selection): boolean {
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&
-    // A range without an upper bound has no `end`. Compare that as empty bytes: the real `end` of a watch is never empty.
+    // Treat a missing `end` (no upper bound) as empty bytes. This is safe, because a watch's `end` is never empty.
     equalBytes(a.range.end ?? emptyBytes, b.range.end ?? emptyBytes)
   );
 }

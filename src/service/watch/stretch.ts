@@ -13,8 +13,8 @@ export class Stretch {
   readonly upTo: number;
   readonly #from: number;
   /**
-   * The serial number of the newest `Bucket` at the time when the events were loaded. A bucket with a higher serial number
-   * did not exist yet, so this object has no events for it.
+   * The serial number of the newest `Bucket` (a group of watchers with the same key prefix) when the events were loaded.
+   * This object has no events for buckets with higher numbers, because they did not exist yet.
    */
   readonly #lastBucket: number;
   readonly #events = new Map<Bucket, KeptEvent[]>();

@@ -27,11 +27,15 @@ export const stretchBytes = 256 * 1024;
  * watchers may still need these values. The limit is approximate.
  */
 export const preserveMs = 10;
-/** The interval between cleanups (`Watches.sweep`), in ms. They drop a cached event when it is one to two intervals old. */
+/**
+ * The interval between cleanups (`Watches.sweep`), in ms. A cleanup drops the cached events that are older than the previous
+ * cleanup. So an event stays cached for one to two intervals.
+ */
 export const sweepEveryMs = 1_000;
 /**
- * The server sends idle watches the current revision once in this many `Watches.sweep` intervals. After a reconnect, a watch
- * resumes from the last revision that its client knows. Without these updates, that revision might be compacted.
+ * The server sends the current revision to idle watches once in this many `Watches.sweep` intervals. After a reconnect, a
+ * client resumes its watch from the last revision that it was sent. Without these updates, that revision could be so old
+ * that compaction has discarded it.
  */
 export const sweepsPerProgress = 5;
 /**
@@ -46,7 +50,8 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * For how many ms a cached page with the newest events is shared. That is about enough to send it to many watchers. Such a
- * page is usually small, so sharing it for longer would slow down a watcher that lags behind.
+ * For how many ms other watchers may reuse a cached page that ends with the newest events. That is about enough time to send
+ * the page to many watchers. The time is short because such a page is usually small, and a lagging watcher needs large pages
+ * to catch up.
  */
 export const sharedMs = 5;

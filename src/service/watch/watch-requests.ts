@@ -96,8 +96,8 @@ export class WatchRequests {
 }
 
 /**
- * Holds the watches of one connection, and sends their messages to the client. If several watches in a row get the same page
- * of events, the page is sent once, with all their ids.
+ * Holds the watches of one connection, and sends their messages to the client. If several consecutive watches get the same
+ * page (batch) of events, the page is sent once, with the ids of all these watches.
  */
 class Notices {
   readonly connection: Connection<ConnectionInfo>;
@@ -110,7 +110,10 @@ class Notices {
   requestCount = 0;
   readonly #shared: Shared;
   readonly #markDirty: WatchRequestsOptions["markDirty"];
-  /** An encoded batch of events that is not sent yet. `#ids` collects the watches that need it, to share one message. */
+  /**
+   * An encoded page (batch of events) that has not been sent yet. `#ids` lists the watches that get this page, so that one
+   * message serves all of them.
+   */
   #page: Bytes | undefined;
   #ids: number[] = [];
 
@@ -137,8 +140,8 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // Watches have a time budget (`watchTurnMs`) in each turn of the event loop. Copying a large page of events is slow, so
-    // do it now, while that time is being measured.
+    // Write a large page of events now, instead of at the end of this turn of the event loop. Copying it is slow, and only
+    // now does that time count against the watches' time budget (`watchTurnMs`).
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -147,8 +150,9 @@ class Notices {
     if (page === undefined) return;
     this.#page = undefined;
     this.#ids = [];
-    // If the events do not fit into one frame, send an error instead. The watch then stays paused until the client closes
-    // it. `ids` has only one id here, because the method `page` writes a large page at once, for a single watch.
+    // If the page of events does not fit into one frame, send an error instead. The watch then stays paused until the client
+    // closes it. Only `ids[0]` needs the error: watches never share so large a page, because `this.page()` writes it at
+    // once.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

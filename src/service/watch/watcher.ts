@@ -14,8 +14,8 @@ export interface WatchSink extends Asker {
    */
   page(page: EventPage): void;
   /**
-   * Called after the client has asked how far the watch has come (`Watches.askProgress`). The service calls `page` right
-   * before this method. The revision `upTo` of that page is the answer.
+   * Answers the client's question which revision the watch has reached (`Watches.askProgress`). The service calls `page`
+   * right before this method, and `upTo` of that page is the revision to report.
    */
   progress(): void;
   /** Called when the server refuses or ends the watch. No method of this object is called afterwards. */
@@ -73,7 +73,9 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly bucket: Bucket;
   revision: number;
   passed = 0;
-  /** The revision up to which the server has told the client that it has all its events. */
+  /**
+   * The last revision that the server has reported to the client as complete: all of this watch's events up to it were sent.
+   */
   toldUpTo = 0;
   /** Forces the next page to be sent even if it has no events, to report progress to the client. */
   isPageDue = false;

@@ -176,7 +176,9 @@ export class Watches implements HistoryListener {
     this.#enqueue(watcher);
   }
 
-  /** Resumes a watcher that was paused after a page with events. Call this when the client asks for more events. */
+  /**
+   * Resumes a paused watcher when its client asks for more events. A watcher pauses after each page of events that it sends.
+   */
   resume(watcher: Watcher): void {
     if (!watcher.isPaused) return;
     watcher.isPaused = false;
@@ -186,8 +188,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Called when the client asks which revision its watch has reached. Each page of events contains that revision. So the
-   * watcher sends its next page even if it is empty, and then calls `sink.progress()`.
+   * Called when the client asks which revision its watch has reached. Every page of events includes that revision, so this
+   * method makes the watcher send its next page even if it has no events. After that page, `sink.progress()` is called.
    */
   askProgress(watcher: Watcher): void {
     watcher.isProgressAsked = true;
@@ -310,7 +312,7 @@ export class Watches implements HistoryListener {
 
   /**
    * Called when a group of watchers (`Bucket`) gets a new event at `revision`. Queues the group's idle watchers for sending.
-   * They already have all earlier events of the group, so they can safely skip ahead to `revision`.
+   * An idle watcher has already got all earlier events of the group, so it can skip ahead to `revision`.
    */
   #wake({ idle }: Bucket, revision: number): void {
     for (let watcher = idle.first; watcher !== undefined; watcher = idle.first) {
@@ -320,8 +322,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Ends the pause of all watchers in `#resting` at once, so that they can share the same page of events. Watchers pause
-   * there for up to `restMs` to collect more events, if many of them watch the same keys.
+   * Resumes all watchers in `#resting` at the same time, so that they can share one page of events. If many watchers share a
+   * key prefix, they wait in `#resting` for up to `restMs`, so that their next page holds more events.
    */
   readonly #endRest = (): void => {
     this.#rest = undefined;
@@ -381,8 +383,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Loads from the store the next events of the watcher `first`, which are no longer in memory. Then moves each waiting
-   * watcher that needs the loaded events to the queue `#catchingUp`.
+   * Reads from the store the next events that the watcher `first` needs, because they are no longer in memory. Each lagging
+   * watcher that needs these events then moves from the queue `#behind` to the queue `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
