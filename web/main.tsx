@@ -24,6 +24,16 @@ interface Access {
 const accessEveryMs = 5_000;
 const titles = ["Cluster", "Keys", "Watch", "Locks", "Users"] as const;
 
+const root = document.getElementById("console")!;
+
+/** The first call takes the answer that came with the page, unless users are on: then only the server knows the user. */
+async function loadAccess(): Promise<Access> {
+  const { access } = root.dataset;
+  delete root.dataset["access"];
+  const given: Access | undefined = access && JSON.parse(access);
+  return given?.usersOn === false ? given : read<Access>("auth");
+}
+
 /** A login or a logout starts the page anew, so that no data of the earlier user stays. */
 function Console() {
   const [logins, setLogins] = useState(0);
@@ -32,8 +42,9 @@ function Console() {
 }
 
 function Session() {
-  const { data: access, error } = useLoad(() => read<Access>("auth"), [], accessEveryMs);
+  const { data: access, error } = useLoad(loadAccess, [], accessEveryMs);
   if (access && (!access.usersOn || access.user)) return <Pages {...access} />;
+  if (!access && !error) return null;
   return (
     <>
       <Header />
@@ -49,7 +60,10 @@ function Header({ children }: Parent) {
   return (
     <header>
       <span class="brand">
-        <img src="console/icon.svg" alt="" width="26" height="26" />
+        <svg viewBox="0 0 32 32" width="26" height="26" aria-hidden="true">
+          <rect width="32" height="32" rx="8" fill="#0b7a75" />
+          <path d="M9 9.5h11M12 16h11M9 22.5h11" stroke="#fff" stroke-width="4" stroke-linecap="round" />
+        </svg>
         kvraft
       </span>
       {children}
@@ -88,7 +102,7 @@ function Login() {
 function Pages({ usersOn, user, writesAllowed }: Access) {
   const { page, query } = useRoute();
   const shown = titles.find((title) => title.toLowerCase() === page) ?? "Cluster";
-  const cluster = useCluster();
+  const cluster = useCluster(shown === "Cluster");
   const health = healthOf(cluster.data?.status, cluster.error);
   useEffect(() => {
     document.title = `${shown} · ${health.text} · kvraft`;
@@ -139,4 +153,4 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
 
 applyTheme();
 addEventListener("keydown", runShortcut);
-render(<Console />, document.getElementById("console")!);
+render(<Console />, root);

@@ -1,6 +1,7 @@
 /**
- * Measures how long each page of the console takes from the start of the navigation until it shows its data. The browser
- * caches nothing. With SCREENSHOTS=folder, also saves a picture of each page after a minute of load.
+ * Measures how long each page of the console takes from the start of the navigation until it shows its data. Each page
+ * loads in turns with an empty and with a filled cache. The first load of all also starts a process of the browser.
+ * With SCREENSHOTS=folder, also saves a picture of each page after a minute of load.
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
 import { consolePages, startExampleCluster } from "../e2e/console/example-cluster.ts";
@@ -18,16 +19,21 @@ async function measure(name: string, url: string, selector: string): Promise<voi
   await page.addInitScript(`window.shown = new Promise(function look(done) {
     requestAnimationFrame(() => document.querySelector("${selector}") ? setTimeout(() => done(performance.now())) : look(done));
   })`);
-  const times: number[] = [];
-  for (let round = 0; round < Number(ROUNDS); round++) {
+  const session = await page.context().newCDPSession(page);
+  const load = async () => {
     await page.goto("about:blank");
     await page.goto(url);
-    times.push(Math.round(await page.evaluate<number>("shown")));
+    return Math.round(await page.evaluate<number>("shown"));
+  };
+  const [empty, filled]: [number[], number[]] = [[], []];
+  for (let round = 0; round < Number(ROUNDS); round++) {
+    await session.send("Network.clearBrowserCache");
+    empty.push(await load());
+    filled.push(await load());
   }
-  const median = times.toSorted((a, b) => a - b)[times.length >> 1];
-  console.log(
-    `${name.padEnd(8)} median ${median} ms, first in a new profile ${times[0]} ms, fastest ${Math.min(...times)} ms`,
-  );
+  const median = (times: number[]) => times.toSorted((a, b) => a - b)[times.length >> 1];
+  const medians = `${median(empty)} ms with an empty cache, ${median(filled)} ms with a filled one`;
+  console.log(`${name.padEnd(8)} median ${medians}; the first load ${empty[0]} ms`);
   await page.close();
 }
 

@@ -15,17 +15,21 @@ export const clusterNowMs = () => Date.now() + clockOffsetMs;
 export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] }>;
 
 /** Asks for the status each second, on all pages, and keeps the points of the last minute. */
-export function useCluster(): Cluster {
+export function useCluster(showsCharts: boolean): Cluster {
+  const needsFigures = useRef(showsCharts);
   const samples = useRef<Sample[]>([]);
   const load = async () => {
     const atMs = performance.now();
     const askedMs = Date.now();
-    const [status, figures] = await Promise.all([read<Status>("status"), read<Figures>("figures")]);
+    // A page without charts leaves out the figures the first time, so that its own data arrives sooner.
+    const asked = [read<Status>("status"), needsFigures.current && read<Figures>("figures")] as const;
+    needsFigures.current = true;
+    const [status, figures] = await Promise.all(asked);
     const { wallTimeMs } = leaderOf(status) ?? {};
     if (wallTimeMs) clockOffsetMs = wallTimeMs - askedMs;
     const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
     // A reload comes out of turn. Its short interval would give a false peak.
-    if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
+    if (figures && kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
     samples.current = kept;
     return { status, points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)) };
   };

@@ -19,9 +19,18 @@ interface TreeProps {
 }
 
 const entriesPerPage = 100;
+/** The most lists that one link loads at the same time. */
+const earlyListsMax = 6;
 
 /** Returns the part of a key behind its last folder. A slash at the end belongs to this part. */
 const lastPartOf = (key: string) => key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
+
+/** Returns the folder directly below `prefix` that contains `key`, or none. A key that lies too deep gets none. */
+function folderToward(key: string | undefined, prefix: string): string[] {
+  if (!key?.startsWith(prefix) || key.split("/").length > earlyListsMax) return [];
+  const slash = key.indexOf("/", prefix.length);
+  return slash < 0 ? [] : [key.slice(0, slash + 1)];
+}
 
 async function list(prefix: string, pageCount: number): Promise<Listing[]> {
   const query = {
@@ -44,25 +53,30 @@ export function KeyTree(props: TreeProps) {
   const { data: pages, error } = useLoad(() => list(prefix, pageCount), [pageCount]);
   if (hasStatus(error, 403))
     return <p class="empty">You may not read all of these keys. Enter a prefix that your roles allow.</p>;
-  if (error || !pages) return <Problem error={error} />;
-  const entries = pages.flatMap(({ folders = [], records }) => [
-    ...folders.map((folder) => <Folder key={`folder ${keyIn(folder)}`} {...props} prefix={keyIn(folder)} />),
-    ...records
-      .map((record) => keyIn(record))
-      .map((key) => (
-        <li key={`key ${key}`}>
-          <a href={linkOf(key)} aria-current={key === selected}>
-            {lastPartOf(key) || emptyKey}
-          </a>
-        </li>
-      )),
-  ]);
-  if (entries.length === 0)
+  if (error) return <Problem error={error} />;
+  const folderOf = (name: string) => <Folder key={`folder ${name}`} {...props} prefix={name} />;
+  // Until the list arrives, show the folder of the selected key. That folder then loads its own list at the same time.
+  const entries =
+    pages === undefined
+      ? folderToward(selected, prefix).map(folderOf)
+      : pages.flatMap(({ folders = [], records }) => [
+          ...folders.map((folder) => folderOf(keyIn(folder))),
+          ...records
+            .map((record) => keyIn(record))
+            .map((key) => (
+              <li key={`key ${key}`}>
+                <a href={linkOf(key)} aria-current={key === selected}>
+                  {lastPartOf(key) || emptyKey}
+                </a>
+              </li>
+            )),
+        ]);
+  if (pages && entries.length === 0)
     return <p class="empty">{prefix ? "No key starts with this prefix." : "There are no keys yet."}</p>;
   return (
     <ul>
       {entries}
-      {pages.at(-1)!.next && (
+      {pages?.at(-1)?.next && (
         <li>
           <Button class="quiet" onClick={() => setPageCount(pageCount + 1)}>
             Show more
@@ -75,7 +89,7 @@ export function KeyTree(props: TreeProps) {
 
 function Folder(props: TreeProps) {
   const { prefix, selected } = props;
-  const [isOpen, setOpen] = useState(false);
+  const [isOpen, setOpen] = useState(selected?.startsWith(prefix) === true);
   useLayoutEffect(() => {
     if (selected?.startsWith(prefix)) setOpen(true);
   }, [selected, prefix]);

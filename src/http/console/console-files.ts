@@ -1,4 +1,5 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
+import type { RequestHead } from "../wire/request-head.ts";
 
 /**
  * The web console's Content-Security-Policy. The page may contact only this server. Inline scripts, assigning strings as
@@ -17,7 +18,7 @@ const policy = [
   "trusted-types 'none'",
 ].join("; ");
 
-const { page, script, style, icon } = bundleConsole();
+const { page, script, style, icon, version } = bundleConsole();
 const files = new Map([
   ["/", { body: page, type: "text/html" }],
   ["/console/script.js", { body: script, type: "text/javascript" }],
@@ -25,14 +26,24 @@ const files = new Map([
   ["/console/icon.svg", { body: icon, type: "image/svg+xml" }],
 ]);
 
-/** Returns a file of the web console, or undefined for any other path. The files hold no data, so they need no login. */
-export function consoleFile(path: string): { body: string; headers: Record<string, string> } | undefined {
+/**
+ * Returns a file of the web console, or undefined for any other path. The files hold no data, so they need no login.
+ * `access` is the answer that `/v1/auth` gives to everybody. The page contains it, which saves a request at the start.
+ */
+export function consoleFile(
+  { path, query }: RequestHead,
+  access: { usersOn: boolean; writesAllowed: boolean },
+): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);
   if (file === undefined) return undefined;
+  // The browser may keep a file only under its own version. During an upgrade, a load balancer can send the page from
+  // one build and the request for its script to another build.
+  const mayKeep = path !== "/" && query === `v=${version}`;
   const headers = {
+    "Cache-Control": mayKeep ? "max-age=31536000, immutable" : "no-store",
     "Content-Type": `${file.type}; charset=utf-8`,
     "Content-Security-Policy": policy,
     "Referrer-Policy": "same-origin",
   };
-  return { body: file.body, headers };
+  return { body: path === "/" ? page.replace("ACCESS", JSON.stringify(access)) : file.body, headers };
 }

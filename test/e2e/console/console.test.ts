@@ -203,6 +203,25 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     );
   });
 
+  test("a browser keeps the script only under the version that the page names, and never keeps the page", async () => {
+    const script = /src="(console\/script\.js\?v=[0-9a-f]+)"/.exec(await (await fetch(url)).text())![1]!;
+    const cachingOf = async (path: string) => (await fetch(url + path)).headers.get("Cache-Control");
+    expect(await cachingOf(script)).toContain("immutable");
+    for (const path of ["", script.slice(script.indexOf("?")), `${script}0`, "console/script.js"])
+      expect(await cachingOf(path), path).toBe("no-store");
+  });
+
+  test("a link to a key asks for all its data without waiting for an answer", async () => {
+    await using tab = await browser.newPage();
+    const asked: string[] = [];
+    await tab.route("**/v1/**", (route) => void asked.push(new URL(route.request().url()).pathname));
+    await tab.goto(`${url}#keys?key=config/flags/dark-mode`);
+    await until("six requests", () => asked.length >= 6);
+    const key = Buffer.from("config/flags/dark-mode").toString("hex");
+    const lists = ["/v1/kv", "/v1/kv", "/v1/kv"];
+    expect(asked.sort()).toEqual([`/v1/history/${key}`, ...lists, `/v1/kv/${key}`, "/v1/status"]);
+  });
+
   test("a page of another origin cannot write", async () => {
     using site = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("another site") });
     const other = await browser.newPage();
