@@ -1,5 +1,6 @@
-// On runtimes other than Bun, this file replaces the entry points that need bun:sqlite (see `exports` in package.json). It
-// throws a helpful error. Without the dummy exports, an import would fail earlier, with a "missing export" error.
+// On runtimes other than Bun, this file replaces the entry points that need bun:sqlite (see `exports` in package.json).
+// Importing it throws an error that says Bun is required. The dummy exports let the import reach that error. Without them it
+// would fail earlier, with a "missing export" error.
 
 const missing = undefined;
 

@@ -61,13 +61,14 @@ export class BackupReader {
   }
 
   /**
-   * Yields all rows of the backup in store order: the clients' keys, and the internal rows (leases, expiry times,
-   * accounts). Throws CORRUPTION for a row that has an invalid field or is out of order.
+   * Merge the clients' keys (`users`) with the internal rows, in store order. In the store, every client key begins with
+   * `userByte`. So yield all client keys just before the first internal row whose first byte is higher, or else at the end.
+   * Only the first `yield* users` yields anything, because it exhausts that generator.
    */
   *rows(): Generator<SavedRow> {
-    // Insert the clients' keys (`users`) at the right place among the internal rows. In the store they all begin with
-    // `userByte`, so they belong before the first internal row with a higher first byte. The first `yield* users` exhausts
-    // that generator, so later ones yield nothing.
+    // Yield all rows in key order, by inserting the clients' rows (`users`) among the internal rows. All clients' keys begin
+    // with `userByte`, so they go before the first internal row whose first byte is higher. `yield* users` may run many
+    // times, but only the first time yields rows, because the generator is then exhausted.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

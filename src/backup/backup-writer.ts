@@ -43,9 +43,9 @@ export class BackupWriter {
   }
 
   /**
-   * Completes the file and returns the backup's metadata. The feature level, the revision and the lease clock come from the
-   * state's meta row, which is one of the added rows. Throws CORRUPTION if the meta row is damaged, or if it is missing
-   * although the backup has clients' keys.
+   * Completes the file and returns the backup's metadata. Reads the feature level, the revision and the lease clock from the
+   * state machine's metadata row, which was one of the rows passed to `add`. Throws CORRUPTION if that row is damaged, or if
+   * the backup has clients' keys but no such row.
    */
   finish(origin: BackupOrigin): Backup {
     const { level, revision, clockMs } = this.#readMeta();

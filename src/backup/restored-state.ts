@@ -14,7 +14,10 @@ import type { SavedRow, StateRow } from "./state-row.ts";
 /** `restoredState` yields a chunk of rows as soon as the chunk has at least this many bytes. */
 const chunkBytesMax = 1024 * 1024;
 
-/** A restored cluster skips this many revisions, so that it reuses none that the old cluster used after the backup. */
+/**
+ * The revision of a restored cluster jumps ahead by this number. The old cluster may have kept running after the backup, and
+ * the restored cluster must not reuse the revisions of that time.
+ */
 const revisionsAhead = 2 ** 32;
 /**
  * A restore moves the cluster's lease clock forward by this many ms. Client sessions carry their start time on that clock.
@@ -52,8 +55,8 @@ export function* restoredState(backup: Backup, saved: Iterable<SavedRow>): Gener
 function* rowsOf(backup: Backup, saved: Iterable<SavedRow>): Generator<StateRow> {
   const revision = restoredRevision(backup);
   const life = { created: revision, modified: revision, count: 1 };
-  // Yield the metadata row exactly once, at its place in key order. `meta.splice(0)` takes the row out of this array, so a
-  // second call yields nothing.
+  // The loop below must yield the metadata row exactly once, at its place in key order. So the row is kept in an array: the
+  // first `meta.splice(0)` takes it out, and later calls find the array empty.
   const meta = [{ key: metaKey, value: restoredMeta(backup, revision), ...life }];
   for (const row of saved) {
     if (!("storeKey" in row)) {
@@ -84,9 +87,9 @@ function restoredLease(value: Bytes): Bytes {
 /**
  * Encodes the feature level, revision and clocks of a restored cluster. The cluster's history starts at `revision`.
  *
- * A backup has no client sessions. So if a client of the old cluster retries a write, the new cluster cannot detect the
- * duplicate. It therefore refuses all sessions that began at or before `bornFloorMs`. Its clock starts after that time, so
- * it accepts new sessions.
+ * A backup has no client sessions, so the new cluster could not recognize a retry from a client of the old cluster. To avoid
+ * applying such a write twice, the new cluster refuses all sessions that began at or before `bornFloorMs`. Its clock starts
+ * after `bornFloorMs`, so new sessions are accepted.
  */
 function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;

@@ -60,7 +60,7 @@ export async function saveSnapshot(
   }
 }
 
-/** Writes a backup from the data folder of a stopped node. The caller must have called `node.replay` before. */
+/** Writes a backup from the data folder of a stopped node. Call `node.replay` first. */
 export async function saveStopped(path: string, node: StoppedNode, options: SaveOptions): Promise<Backup> {
   const { createdAt, version, progress } = options;
   const writer = new BackupWriter(path);

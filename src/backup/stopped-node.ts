@@ -196,8 +196,9 @@ export class StoppedNode {
 }
 
 /**
- * Returns a warning for each sign that the folder has lost acknowledged writes or contains a wrong state. A server would
- * refuse to start on such a folder. A backup only warns, because this folder may be the last copy of the data.
+ * Returns a warning for each sign that the folder has lost acknowledged writes or holds incorrect data. A server would
+ * refuse to start on such a folder. But a backup continues with these warnings, because this folder may be the last copy of
+ * the data.
  */
 function doubtsAbout(disk: Disk, folder: string, lastBatch: number): string[] {
   const doubts: string[] = [];

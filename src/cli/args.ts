@@ -46,8 +46,8 @@ export type Parsed<Command extends Syntax> =
   | { readonly kind: "nothing" };
 
 /**
- * Parses `args` as a call of one of `commands`. `general` lists the flags that every command accepts. Throws a UsageError
- * that tells the user how to correct the line.
+ * Parses the command line `args`, which must name one of `commands`. `general` lists the flags that every command accepts.
+ * If the command line is invalid, throws a UsageError that tells the user how to correct it.
  */
 export function parseCommandLine<Command extends Syntax>(
   args: readonly string[],
@@ -85,7 +85,10 @@ export function parseCommandLine<Command extends Syntax>(
   return { kind: "call", command, call: { settings, positionals: rest, flags, ...(program && { program }) } };
 }
 
-/** Returns the flags in `args` with their values. Never throws, so callers can find `-o json` even in an invalid line. */
+/**
+ * Returns the flags in `args` with their values. Never throws, so callers can find `-o json` even in an invalid command
+ * line.
+ */
 export function flagsIn(
   args: readonly string[],
   commands: readonly Syntax[],
@@ -233,8 +236,8 @@ function tokenize(
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
     if (token.kind === "positional") positionals.push(token.value);
     if (token.kind === "option" && /^-\.?\d/.test(args[token.index]!)) {
-      // Add a negative number to the positionals only once. `parseArgs` splits -12 into the flags -1 and -2, which have the
-      // same `token.index`.
+      // `parseArgs` mistakes a negative number such as -12 for the flags -1 and -2, which have the same `token.index`. Add
+      // the whole argument to the positionals instead, and only once.
       if (numberAt !== token.index) positionals.push(args[token.index]!);
       numberAt = token.index;
     } else if (token.kind === "option")

@@ -17,9 +17,9 @@ const escapeBase = 0xdc00;
 const characterBytesMax = 4;
 
 /**
- * Returns this process's arguments `args` without loss of bytes. The runtime has replaced invalid UTF-8 in `args` with
- * U+FFFD. In the result, each invalid byte is escaped instead. Pass a returned argument to `bytesOfArgument` to get its
- * original bytes.
+ * Returns this process's arguments `args` in a form that keeps their exact bytes. In `args`, the runtime has replaced
+ * invalid UTF-8 with U+FFFD. In the result, each invalid byte is escaped instead. To get the original bytes of a returned
+ * argument, pass it to `bytesOfArgument`.
  */
 export function processArguments(args: readonly string[]): string[] {
   if (!args.some((text) => text.includes(replacement))) return [...args];
@@ -27,8 +27,8 @@ export function processArguments(args: readonly string[]): string[] {
 }
 
 /**
- * Like `processArguments`, but takes the raw command line as `line`: all arguments, each followed by a zero byte. `line`
- * is undefined when the operating system does not provide it.
+ * Returns `args` with their invalid UTF-8 bytes recovered and escaped, as `processArguments` does. `line` is the raw command
+ * line: all arguments, each followed by a zero byte. It is undefined when the operating system does not provide it.
  */
 export function exactArguments(args: readonly string[], line: Bytes | undefined): string[] {
   const given = line === undefined ? [] : splitLine(line).slice(-args.length);
@@ -55,8 +55,8 @@ export function escapeBytes(bytes: Bytes): string {
 }
 
 /**
- * Returns the original bytes of an argument that `processArguments` has returned. Returns undefined when the system did
- * not provide them.
+ * Converts an argument from `processArguments` back to its original bytes. Returns undefined if the argument was not valid
+ * UTF-8 and the operating system did not provide its original bytes.
  */
 export function bytesOfArgument(argument: string): Bytes | undefined {
   if (argument.isWellFormed()) return toUtf8(argument);

@@ -59,8 +59,8 @@ export const configShowCommand: Command = {
 const hidden = "(hidden)";
 
 /**
- * Whether the value of a setting is a secret that was put there by mistake: a secret key instead of the path of a key file,
- * or a user name with a password, such as `alice:secret`.
+ * Whether a setting holds a secret by mistake: either a secret key where the path of a key file belongs, or a user name that
+ * includes a password, such as `alice:secret`.
  */
 function isSecret({ setting, value }: UsedSetting): boolean {
   if (setting === "user") return value?.includes(":") === true;

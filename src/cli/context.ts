@@ -145,8 +145,8 @@ export interface Output {
   readonly isDumb?: boolean;
   write(data: string | Bytes): void;
   /**
-   * The underlying output, which writes text unchanged. Set only on the stderr wrapper for `-o json`, which turns each write
-   * into a line of JSON (`stderrFor` in output/messages.ts).
+   * The wrapped output, which writes text unchanged. With `-o json`, stderr is a wrapper that turns each write into a line
+   * of JSON (`stderrFor` in output/messages.ts). Only that wrapper has this field.
    */
   readonly plain?: Output;
   /**

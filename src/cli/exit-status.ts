@@ -72,8 +72,9 @@ export function exitStatusOf(error: unknown): number {
 }
 
 /**
- * Returns the exit status for a command whose output could not be written, for example on a full disk. Statuses 0 and 1
- * become 5 (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are unchanged.
+ * Returns the exit status for a command whose output could not be written, for example on a full disk. Statuses 0 (done) and
+ * 1 (negative answer) become 5 (`unknown`), which warns scripts that the command may have taken effect. Higher statuses are
+ * unchanged.
  */
 export function statusWithoutOutput(status: number): number {
   return status > exitStatus.negative ? status : exitStatus.unknown;

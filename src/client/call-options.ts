@@ -41,8 +41,8 @@ export function timeoutOf({ timeoutMs }: CallOptions, defaultMs: number): number
 }
 
 /**
- * Makes a promise that `signal` can abort. `begin` starts the work, like the executor of a Promise, and returns a
- * function that cancels the work and rejects the promise. `name` describes the call in error messages.
+ * Makes a promise that `signal` can abort. `begin` starts the work, like the executor of a Promise. It must return a cancel
+ * function, which stops the work and rejects the promise. `name` describes the call in error messages.
  */
 export function abortable<T>(
   signal: AbortSignal | undefined,

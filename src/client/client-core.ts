@@ -46,7 +46,7 @@ export class ClientCore {
     this.write(name, () => change, read, options),
   );
   readonly #writes: WriteQueue;
-  /** One function for each call that uses temporary connections, to close them. `close` runs these functions. */
+  /** Functions that close temporary connections, one for each running call of `onOwnConnections`. `close` runs them all. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 

@@ -17,7 +17,10 @@ import { credentialsOf } from "./client-tls.ts";
 /** For each connection that `getClientEnds` has created from a configuration file, the `timeout` of that file, in ms. */
 const configuredTimeouts = new WeakMap<ClientEnd, number>();
 
-/** Returns the configuration file's `timeout` in ms if `getClientEnds` created these connections, otherwise undefined. */
+/**
+ * If `getClientEnds` created these connections from a configuration file, returns that file's `timeout`, in ms. Otherwise
+ * returns undefined.
+ */
 export function configuredTimeoutOf(ends: readonly ClientEnd[]): number | undefined {
   return ends.map((end) => configuredTimeouts.get(end)).find((timeoutMs) => timeoutMs !== undefined);
 }

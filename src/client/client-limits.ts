@@ -29,9 +29,8 @@ export const passwordAttemptMs = 3000;
  */
 export const connectPatienceMs = 300;
 /**
- * If an attempt had a time limit of at most this many ms and timed out, the call's error message reports the previous
- * failure instead. Such a timeout says little: just before the call's deadline, even a healthy server may not answer in
- * time.
+ * An attempt with a time limit of at most this many ms can time out even on a healthy server. Such attempts happen just
+ * before a call's deadline. So if one times out, the call's error message reports the previous failure instead.
  */
 export const lastMomentMs = 50;
 /**
@@ -44,8 +43,8 @@ export const noneAsked = "no server was asked";
  */
 export const sessionIdleMsMax = 300_000;
 /**
- * After a call's deadline, the client waits this many ms more before it rejects the call. In this time it may learn that no
- * attempt sent the request. It can then report the outcome `not-done` instead of `unknown`.
+ * After a call's deadline, the client waits this many more ms before it rejects the call. During this time it may learn that
+ * the request was never sent. It can then report the outcome `not-done` instead of `unknown`.
  */
 export const deadlineGraceMs = 15;
 /** When a client closes, it waits at most this long, in ms, for each server to close its side of the connection. */
@@ -55,13 +54,13 @@ export const statusTimeoutMs = 1000;
 /** How long `members()` tries to get the member list from the leader, in ms, before it accepts a follower's list. */
 export const membersPatienceMs = 2000;
 /**
- * The minimum number of attempts that fit into the timeout for one chunk of a snapshot. This leaves time to retry after a
- * lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
+ * A request for one chunk of a snapshot divides its timeout by this number to get the time limit of one attempt. This leaves
+ * time to retry after a lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
  */
 export const snapshotTriesMin = 3;
 /**
- * The wanted size of a page of a scan, in bytes. A scan has at most two pages in memory: the one that the program uses,
- * and the next one.
+ * The target size of one page of results in a range scan, in bytes. A scan keeps at most two pages in memory: the page that
+ * the application is reading, and the next one.
  */
 export const pageBytes = 256 * 1024;
 /**

@@ -38,11 +38,11 @@ export interface KVClientOptions extends LoginOptions {
    */
   readonly pinned?: boolean;
   /**
-   * If true, a call rejects with `Unreachable` instead of retrying when every server has a closed port or TLS settings that
-   * do not match. Default: false.
+   * If true, a call does not retry when every server either has a closed port or has TLS settings that do not match the
+   * client's. The call rejects with `Unreachable` instead. Default: false.
    *
-   * Once the client has connected to a server, it ignores this option. So a running program survives a restart of all
-   * servers.
+   * The option applies only until the client first connects to a server. After that, calls retry as usual, so that a running
+   * program survives a restart of all servers.
    */
   readonly failFast?: boolean;
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */

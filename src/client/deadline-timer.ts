@@ -12,8 +12,8 @@ export class DeadlineTimer {
   #atMs = Number.POSITIVE_INFINITY;
 
   /**
-   * The timer remembers only the earliest deadline, and calls `expired` when it has passed. That callback must reject the
-   * overdue calls. It must then register the next deadline with `watch`.
+   * The timer calls `expired` when the earliest deadline has passed. That callback must reject the overdue calls. It must
+   * then register the next deadline with `watch`, because the timer does not remember later deadlines.
    */
   constructor(clock: Clock, expired: () => void) {
     this.#clock = clock;

@@ -268,8 +268,8 @@ export class KeyClient {
    * Returns a transaction builder. Create conditions with `compare`, and reads and writes with `operations`. Await the
    * builder to run the transaction. All changes have one revision, and other programs see all of them or none.
    *
-   * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. With
-   * `whileHeld`, neither `then` nor `else` runs after the lock was lost.
+   * A false condition is not an error: the result's `isTrue` says which branch ran. Rejects as `put` does. If the option
+   * `whileHeld` names a lock that is no longer held, neither `then` nor `else` runs.
    *
    * @example
    * const { isTrue, results } = await client
@@ -317,7 +317,10 @@ export class KeyClient {
   }
 }
 
-/** Decodes the OK answer to a delete. OK means that the key existed: a missing key gets the status `ErrNoKey`. */
+/**
+ * Decodes the OK answer to a delete, which always means that the key existed. For a missing key, the server answers
+ * `ErrNoKey` instead.
+ */
 function readTrue(): boolean {
   return true;
 }

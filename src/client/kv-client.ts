@@ -242,9 +242,9 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Yields the existing keys of a range as put events, and then all later changes, with none missed or repeated.
-   * `isComplete` becomes true once all existing keys are delivered, even if there are none. Nothing is requested until
-   * iteration starts. Iteration throws the errors of `scan` and `watch`.
+   * Yields the existing keys of a range as put events, and then all later changes, with none missed or repeated. The
+   * `isComplete` field of the updates becomes true once all existing keys are delivered, even if the range is empty. No
+   * request is sent until iteration starts. Iteration throws the same errors as `scan` and `watch`.
    */
   follow(options: FollowOptions = {}): AsyncIterable<FollowUpdate> {
     return follow(this, options);
@@ -279,9 +279,9 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Campaigns in the application-level election `name`, and resolves once this program has won. Other programs can read
-   * the winner's `value`, such as its address, with `leaderOf` and `observe`. An election is a lock with a value, so the
-   * call waits and rejects as `lock` does.
+   * Campaigns in the election `name`, and resolves once this program has won. The election is between client programs, and
+   * is not a Raft election. Other programs can read the winner's `value`, such as its address, with `leaderOf` and
+   * `observe`. An election is a lock with a value, so the call waits and rejects as `lock` does.
    */
   async elect(name: GivenBytes, value: GivenBytes, options: LockOptions = {}): Promise<Leadership> {
     return new Leadership(await this.#acquire(name, value, options), this);
@@ -296,9 +296,10 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Yields the leader of the election `name`, as `leaderOf` returns it: first the current one, then again whenever the
-   * leader or its value changes. After the first result, it retries through cluster outages. If unread changes have been
-   * compacted away, it skips to the current leader.
+   * Yields the leader of the election `name`, in the form that `leaderOf` returns. Yields once at the start, and again
+   * whenever the leader or its value changes.
+   * Once it has yielded the first result, it keeps retrying while the cluster is unavailable. If the caller reads so slowly
+   * that the servers have compacted away the unread changes, it skips to the current leader.
    */
   observe(name: GivenBytes, options: CallOptions = {}): AsyncIterable<ScannedRecord | undefined> {
     return new LockQueue(this, name).observe(options);
@@ -348,11 +349,11 @@ export class KVClient extends KeyClient {
   }
 
   /**
-   * Makes the leader transfer its leadership to the voter with the node id `to`. Without `to`, the leader chooses the
-   * voter with the longest log. The promise resolves when `to` leads or, without `to`, when the old leader no longer
-   * leads. Rejects with a KVError.
+   * Makes the leader transfer its leadership to the voter with the node id `to`, and resolves when that voter leads. Rejects
+   * with a KVError.
    *
-   * Without `to`, the leadership may move twice: if an answer is lost, the client's retry can reach the new leader.
+   * Without `to`, the leader chooses the voter with the longest log, and the promise resolves when the old leader no longer
+   * leads. The leadership may then move twice: if an answer is lost, the client's retry can reach the new leader.
    */
   transferLeadership(to?: string, options: CallOptions = {}): Promise<void> {
     return this.#members.transferLeadership(to, options);

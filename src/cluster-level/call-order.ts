@@ -15,8 +15,8 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending read, so that later writes wait for it. Returns the same promise. For a read from a snapshot, use
-   * `other`.
+   * Registers a pending read, so that later writes wait for it. Returns the same promise. For a read from a snapshot, call
+   * the method `other` instead: writes need not wait for such a read.
    */
   read<T>(read: Promise<T>): Promise<T> {
     this.#readsEnded = endOfBoth(this.#readsEnded, read);

@@ -94,15 +94,16 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   readonly #clock: Clock;
   readonly #space: KeySpace;
   readonly #order = new CallOrder();
-  /** `_open` sets the client before abstract-level calls any other method. */
+  /** The cluster client. `_open` sets it before the base class (abstract-level) calls any other method. */
   #client!: KVClient;
 
   /**
-   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a `KVClient`. The caller may use that client for other work
-   * too, and must close it. Throws TypeError when `cluster` or `options.prefix` is not valid.
+   * `cluster` is a URL such as `kvraft://db1:5001,db2:5001`, or a `KVClient`. If you pass a client, you may still use it for
+   * other work, and you must close it yourself. Throws TypeError when `cluster` or `options.prefix` is not valid.
    */
   constructor(cluster: string | KVClient, options: ClusterLevelOptions<Key, Value> = {}) {
-    // Validate before `super()`: it schedules `_open`, which would run even if this constructor threw afterwards.
+    // Validate before calling `super()`. That call schedules `_open`, which would run even if this constructor threw
+    // afterwards.
     if (typeof cluster === "string") checkServers(cluster);
     else if (!(cluster instanceof KVClient))
       throw new TypeError(
@@ -202,8 +203,8 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   }
 
   /**
-   * Waits until all earlier reads have ended, and then calls `send`, which does the write. The program may change its
-   * buffers during the wait, so copy keys and values before you call this method.
+   * Waits until all earlier reads have ended, and then calls `send`, which does the write. Copy keys and values before you
+   * call this method, because the application may change its buffers during the wait.
    */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);

@@ -124,11 +124,14 @@ export interface Limits {
   readonly requestsInFlight: number;
   /** The maximum bytes of replies buffered for one client that reads too slowly. Above it, the client is disconnected. */
   readonly clientOutputBytes: number;
-  /** The maximum bytes buffered for all clients together: partly received requests, and replies that are not read yet. */
+  /**
+   * The maximum number of bytes that the server buffers for all clients together. This counts partly received requests, and
+   * replies that the clients have not read yet.
+   */
   readonly clientBytes: number;
   /**
-   * The store flushes its memtable when the memtable reaches this many bytes. A store with little data may flush earlier,
-   * unless this limit is set above its default.
+   * The size, in bytes, at which the store flushes its memtable. While the store holds little data, it may flush at a
+   * smaller size. It does not do so if this setting is higher than its default.
    */
   readonly memtableBytes: number;
   /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */
@@ -136,8 +139,8 @@ export interface Limits {
   /** How many of the newest entries to keep when compacting the Raft log, so that a lagging follower needs no snapshot. */
   readonly logTailEntries: number;
   /**
-   * Limits `logTailEntries` by size. Log compaction may keep fewer than `logTailEntries` entries if those that it keeps take
-   * at least this many bytes.
+   * A size limit for the newest entries that log compaction keeps (see `logTailEntries`). Once the kept entries total this
+   * many bytes, compaction may drop older ones, even if fewer than `logTailEntries` remain.
    */
   readonly logTailBytes: number;
   /** The interval, in log entries, at which members compare hashes of their data to detect divergence. 0 disables this. */

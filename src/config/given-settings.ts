@@ -49,10 +49,7 @@ export class GivenSettings {
   /** The values of the flags. The key is the path of the setting, such as `me` for the flag `--me`. */
   readonly #flags: ReadonlyMap<string, string>;
   readonly #variables = new Map<string, string>();
-  /**
-   * All environment variable names that `find()` has looked up, whether the variable is set or not. These names count as
-   * valid.
-   */
+  /** The names of all environment variables that `find()` has looked up, set or not. These are the valid variable names. */
   readonly #known = new Set<string>();
   readonly #used = new Map<string, UsedSetting>();
 
@@ -111,7 +108,8 @@ export class GivenSettings {
 
   /**
    * Returns the KVRAFT_* variables that match no setting. `near` is the name that the user probably meant.
-   * This class learns the valid names from the calls of `find`. So read the whole configuration before you call this.
+   * Call this only after the whole configuration has been read: this class knows a valid name only after `find` has looked
+   * it up.
    */
   unknown(): { readonly name: string; readonly near: string | undefined }[] {
     const known = [...this.#known];

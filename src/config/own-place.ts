@@ -9,8 +9,8 @@ import type { Mapping } from "./yaml-mapping.ts";
 export const byHostName = "hostname";
 
 /**
- * Reads the setting `me`, and returns this server's index in `servers`. Records an error and returns undefined unless `me`
- * selects exactly one server. `servers` is undefined if that list is invalid.
+ * Reads the setting `me`, and returns this server's index in `servers`. If `me` does not select exactly one server, records
+ * an error and returns undefined. The argument `servers` is undefined if the configured list of servers is invalid.
  */
 export function readOwnPlace(
   file: Mapping,

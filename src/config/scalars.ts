@@ -19,7 +19,8 @@ export interface Range {
 export function readWhole(from: Mapping, key: string, range: Range, otherwise?: number): number | undefined {
   const wanted = `a whole number from ${range.min} to ${range.max}`;
   return read(from, key, wanted, otherwise, ({ scalar, line }) => {
-    // If `line` is a string, the value comes from a flag or an environment variable. Such a value is text, so convert it.
+    // A flag or an environment variable gives the number as text, so convert it. For these two sources, `line` is a string
+    // instead of a line number.
     const isDigits = typeof line === "string" && /^\d{1,15}$/.test(String(scalar));
     const number = isDigits ? Number(scalar) : scalar;
     return typeof number === "number" && Number.isInteger(number) && isWithin(number, range)
@@ -52,7 +53,9 @@ export function readSize(from: Mapping, key: string, range: Range, otherwise: nu
   return read(from, key, wanted, otherwise, ({ scalar }) => quantity(scalar, parseSize, range), formatSize);
 }
 
-/** Reads `true` or `false`. An environment variable gives them as text. */
+/**
+ * Reads a boolean setting. Also accepts the strings "true" and "false", because environment variables are always strings.
+ */
 export function readBoolean(from: Mapping, key: string, otherwise: boolean): boolean | undefined {
   return read(from, key, "true or false", otherwise, ({ scalar }) =>
     [true, false].find((value) => scalar === value || scalar === `${value}`),

@@ -3,8 +3,8 @@ import { readPath, readWord } from "./scalars.ts";
 import type { Mapping } from "./yaml-mapping.ts";
 
 /**
- * The maximum number of cluster keys. Key rotation needs two. The limit is low, because the server computes one HMAC per key
- * before it refuses an intruder.
+ * The maximum number of cluster keys. Key rotation needs two. The limit is low, because the server must try every key (one
+ * HMAC each) before it can refuse a connection with a wrong key.
  */
 const clusterKeysMax = 4;
 

@@ -190,8 +190,8 @@ function readTimings(from: Mapping): Timings | undefined {
 }
 
 /**
- * Compares two durations, and records an error if `value < bound + margin`. `key` and `boundKey` are the names of the two
- * settings. The error points to the line of `key`. If `key` is not set, it points to the line of `boundKey`.
+ * Checks that the duration `value` (the setting `key`) is at least `bound` (the setting `boundKey`) plus `margin`. If not,
+ * records an error for the line of `key`, or for the line of `boundKey` if `key` is not set.
  */
 function relate(
   from: Mapping,

@@ -19,8 +19,8 @@ import { suggest } from "./suggest.ts";
 export type Place = number | string;
 
 /**
- * A placeholder for a setting's line number when there is no configuration file. Instead of a line, error messages then name
- * the setting's environment variable, such as KVRAFT_DATADIR.
+ * Used instead of a setting's line number when there is no configuration file. Error messages then name the setting's
+ * environment variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
 
@@ -171,9 +171,11 @@ export class Mapping {
   }
 
   /**
-   * Returns the place that an error about `key` should name: the flag, environment variable or line that sets `key`.
-   * If `key` is not set, returns the line of this mapping. If there is no configuration file either, returns the name of the
-   * environment variable for `key`.
+   * Returns the location that an error message about `key` should name. This is the first of these that exists:
+   *
+   * - the flag, environment variable or line that sets `key`
+   * - the line of this mapping in the configuration file
+   * - the name of the environment variable that could set `key`
    */
   lineOf(key: string): Place {
     const path = this.pathOf(key);
@@ -245,7 +247,8 @@ export class Mapping {
     const lines = new LineCounter();
     const document = parseDocument(String(scalar), { prettyErrors: false, uniqueKeys: false });
     const root = document.errors.length === 0 ? document.contents : null;
-    // Skip the search for anchors if the YAML is invalid. The search takes quadratic time in the nesting depth.
+    // If the YAML is invalid, do not collect its anchors (`&name`). Collecting them can be slow: the time grows with the
+    // square of the nesting depth.
     const anchored = root === null ? new Map() : anchoredNodes(document);
     return { anchored, merged: new Map(), root, lines, problems, given, place: line };
   }
@@ -277,7 +280,8 @@ export class Mapping {
   #merge(node: Node | null): void {
     const located = locate(this.#source, node, this.pathOf("<<"), lineOf(this.#source, node, this.line));
     const { merged } = this.#source;
-    // Cache merged mappings. Otherwise a file in which each mapping merges the previous one twice takes exponential time.
+    // Cache each mapping that `<<` refers to. Without the cache, the time would be exponential for a file in which each
+    // mapping includes the previous one twice.
     const mapping =
       merged.get(located.node) ?? this.asMapping(located, "a mapping, such as the alias of one");
     if (mapping === undefined) return;
@@ -301,8 +305,11 @@ interface Source {
   /** The flags and environment variables. They override the values in the file. */
   readonly given: GivenSettings;
   /**
-   * The name of the flag or environment variable that this YAML comes from. Error messages show it instead of a line number.
-   * Undefined for the configuration file, and `noFile` for the empty source that is used when there is no file.
+   * Says where this YAML text comes from, for error messages:
+   *
+   * - For a flag or an environment variable: its name. Error messages show the name instead of a line number.
+   * - For the configuration file: undefined.
+   * - For the empty source that stands in for a missing configuration file: `noFile`.
    */
   readonly place: Place | undefined;
   /**

@@ -41,7 +41,10 @@ const fromWorkerPlace = 1;
 const endedPlace = 2;
 const slicesPlace = 3;
 const placeCount = 4;
-/** How long (ms) `end` waits by default for a worker to exit. Meant to cover its current work and a slow disk sync. */
+/**
+ * How long `end` waits by default for a worker to exit, in ms. This should be enough for the worker to finish its current
+ * work, including a slow disk sync.
+ */
 const endMsMax = 10_000;
 /** The `nice` value of a worker. It gives the worker a lower priority than the event loop. */
 const workerNice = 5;
@@ -49,8 +52,8 @@ const workerNice = 5;
 const restMsMax = 50;
 
 /**
- * How long `wait` sleeps, in ms, if it has received a message that the worker has not yet added to the shared message
- * counter. Waiting on the counter would return at once in that state, and cause a busy loop.
+ * How long `wait` sleeps, in ms, to avoid a busy loop. A worker first posts a message, and then increments a shared counter.
+ * If the message is received between these two steps, a wait on the counter returns at once, so `wait` sleeps instead.
  */
 const countedMs = 0.1;
 /** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */
@@ -124,9 +127,9 @@ class BunWorkerThread implements WorkerThread {
     while (!this.#receiveAll()) {
       const restMs = untilMs - performance.now();
       if (restMs <= 0) return;
-      // The worker first posts a message, and then increments the shared counter. If this thread receives the message
-      // between these two steps, the counter differs from `#received`, and a wait on the counter returns at once. So sleep
-      // briefly in that case, to avoid a busy loop.
+      // Avoid a busy loop. The worker first posts a message, and then increments the shared counter. This thread may have
+      // received the message between these two steps. The counter then differs from `#received`, so `Atomics.wait` on the
+      // counter would return at once. In that case, sleep briefly instead.
       const isBeingCounted = Atomics.load(this.#counters, fromWorkerPlace) !== this.#received;
       if (isBeingCounted) Atomics.wait(this.#counters, endedPlace, 0, countedMs);
       else Atomics.wait(this.#counters, fromWorkerPlace, this.#received, restMs);
@@ -254,8 +257,9 @@ class Server {
   }
 
   /**
-   * Runs a minor garbage collection after every `collectEveryMs` of work. Without it, hundreds of MB of I/O buffers would
-   * pile up, because they lie outside the JavaScript heap. A full collection would be too slow: several ms.
+   * Runs a minor garbage collection after every `collectEveryMs` of work. I/O buffers lie outside the JavaScript heap, and
+   * without this call hundreds of MB of unused buffers would pile up. A full collection would be too slow: it takes several
+   * ms.
    */
   #collect(workedMs: number): void {
     this.#uncollectedMs += workedMs;

@@ -1,6 +1,6 @@
 /**
- * A generator of random integers (sfc32). The same seed gives the same numbers. Each component has its own generator:
- * see `fork`.
+ * A generator of pseudo-random integers (the sfc32 algorithm). The same seed gives the same numbers. Use `fork` to give each
+ * component its own generator.
  */
 export class Prng {
   #a: number;

@@ -58,8 +58,8 @@ const statusByCode = new Map<string, number>([
 ] satisfies [Status, number][]);
 
 /**
- * Converts a KVError to an HttpError, and rethrows unexpected errors. With status 504, the request may have changed data.
- * With any other status, it has changed nothing.
+ * Converts a KVError to an HttpError, and rethrows unexpected errors. The HTTP status 504 means that the request may have
+ * changed data. Any other status means that it has changed nothing.
  */
 export function httpErrorOf(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
@@ -72,12 +72,12 @@ export function httpErrorOf(error: unknown): HttpError {
 }
 
 /**
- * Maps the error of a failed call to the refusal status that the metrics count. Returns undefined if the error is not a
- * refusal by the cluster.
+ * Returns the status under which the metrics count a failed call. Returns undefined if the error does not count as a refusal
+ * by the cluster.
  */
 export function refusalOf(error: unknown): Status | undefined {
   if (!(error instanceof KVError) || error.outcome === "done") return undefined;
   if (error.outcome === "unknown") return "CommitTimeout";
-  // A call ends with "Deadline" when it has found no leader that answers.
+  // "Deadline" means that the call timed out before it found a leader that answers. Count that as ErrWrongLeader.
   return error.code === "Deadline" ? "ErrWrongLeader" : statuses.find((status) => status === error.code);
 }

@@ -23,7 +23,7 @@ export interface HttpHost {
   readonly address: Address;
   readonly gateway: ServerGateway;
   readonly monitor: ServerMonitor;
-  /** Parses the JSON of `kvraft txn`. Throws a KvraftError. */
+  /** Parses a transaction in the JSON format that `kvraft txn` reads. Throws a KvraftError. */
   parseTransaction(json: Bytes): ParsedTransaction;
   /** Writes a backup into a temporary file, outside of the event loop. Rejects with a KvraftError or a KVError. */
   saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;

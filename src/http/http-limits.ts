@@ -22,7 +22,10 @@ export const receiveMsMax = 10_000;
  * bytes of a response per `sendMsMax`. A slower client is disconnected.
  */
 export const progressBytesMin = 16 * 1024;
-/** How long a client may take to read `progressBytesMin` bytes of a response, in ms, once the TCP buffers are full. */
+/**
+ * The send timeout, in ms. Once the TCP buffers are full, a client must read at least `progressBytesMin` bytes of the
+ * response within this time.
+ */
 export const sendMsMax = 60_000;
 /**
  * An idle connection is closed after this many ms. This is longer than Prometheus's default scrape interval of one minute.
@@ -33,14 +36,14 @@ export const idleMsMax = 75_000;
  * reset, which could make the client lose that response.
  */
 export const lingerMsMax = 2_000;
-/** When the server stops, it closes all connections after this many milliseconds. */
+/** When the server stops, open HTTP connections get this many ms to finish their responses. Then they are closed. */
 export const stopMsMax = 200;
 /** The interval, in ms, at which the listener closes connections that have timed out. */
 export const sweepEveryMs = 1_000;
 
 /**
- * HTTP parsing and encoding may take this many ms per turn of the event loop. Further work waits for the next turn. Short
- * tasks and long tasks each have their own budget (see `TurnBudget`).
+ * The time budget for HTTP parsing and encoding, in ms per turn of the event loop. Work that does not fit waits for the next
+ * turn. Short tasks and long tasks have separate budgets (see `TurnBudget`).
  */
 export const turnMsMax = 2;
 /**
@@ -54,8 +57,11 @@ export const jsonPieceLength = 128 * 1024;
 /** The time limit of a call to the cluster, in ms. It is long enough for several elections. */
 export const callMsMax = 5_000;
 /**
- * The fraction of the HTTP connection limit that each kind of work may use. The rest stays free for health checks. 0 means
- * one connection: backups run one at a time, because each needs a thread and much disk space.
+ * The fraction of the HTTP connection limit that each kind of work may use. The remaining connections stay free for health
+ * checks.
+ *
+ * Every kind gets at least one connection, even with the fraction 0. So backups run one at a time, which is intended: each
+ * needs a thread and much disk space.
  */
 export const connectionShares = {
   requests: 1 / 2,
@@ -64,8 +70,8 @@ export const connectionShares = {
   backups: 0,
 };
 /**
- * The bodies of all pending requests together may use this fraction of the memory limit for clients (`limits.clientBytes`).
- * The fraction is low, because the server copies each body a few times.
+ * The fraction of the memory limit for clients (`limits.clientBytes`) that the bodies of all pending requests may use
+ * together. The fraction is low, because the server copies each body a few times.
  */
 export const bodyShareMax = 1 / 4;
 /** The interval, in ms, between progress events on a watch stream. They keep proxies from closing a quiet stream. */
@@ -77,7 +83,10 @@ export const listRowsMax = 10_000;
 /** The server stops adding rows to a list response once their keys and values total this many bytes. */
 export const listBytesMax = 1024 * 1024;
 
-/** The maximum number of internal KVClients that run HTTP requests. There is one per login and remote host. */
+/**
+ * The maximum number of in-process KVClients that execute HTTP requests. Each pair of login and remote host gets its own
+ * KVClient.
+ */
 export const clientsMax = 1024;
 /** An internal KVClient (local-clients.ts) is closed when no HTTP request has used it for this many milliseconds. */
 export const clientIdleMsMax = 60_000;

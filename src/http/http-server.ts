@@ -51,7 +51,8 @@ export class HttpServer {
   #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
     return this.#route(head, exchange).catch((thrown: unknown) => {
       const error = httpErrorOf(thrown);
-      // Ask the web console for Bearer authentication. Basic would make the browser open its own login dialog.
+      // If the request comes from the web console, a 401 response names the scheme Bearer. With Basic, the browser would
+      // open its own login dialog.
       const scheme = head.headers.has("kvraft-console") ? "Bearer" : "Basic";
       if (error.status === 401)
         error.headers["WWW-Authenticate"] = `${scheme} realm="kvraft", charset="UTF-8"`;

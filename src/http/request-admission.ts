@@ -19,7 +19,10 @@ export class RequestAdmission {
   readonly #host: HttpHost;
   readonly #isOpenForWrites: boolean;
   readonly #underWay = new Map<Counted, number>();
-  /** The total size of pending request bodies. A body stays in memory until the cluster answers, even after a disconnect. */
+  /**
+   * The total size of the bodies of pending requests. A body stays in memory until the cluster answers its request, even if
+   * the client disconnects earlier.
+   */
   #bodyBytes = 0;
 
   constructor(host: HttpHost) {
@@ -39,8 +42,8 @@ export class RequestAdmission {
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head);
     const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
-    // Check the Host header to stop DNS rebinding. With authentication or TLS the check is not needed, because the attacker
-    // has no password or certificate.
+    // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
+    // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
     if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;

@@ -25,8 +25,8 @@ export interface BootRow {
 }
 
 /**
- * The maximum number of nodes whose latest boot (process start) is recorded: twice the largest cluster size. When there are
- * more, the oldest record is dropped, which is usually that of a removed member.
+ * The maximum number of nodes whose latest boot (process start) is recorded. It is twice the maximum size of a cluster.
+ * Above this limit, the oldest record is dropped. That record usually belongs to a removed member.
  */
 const nodesMax = 128;
 

@@ -23,8 +23,8 @@ export interface Author {
   /** The version of the user's password at the time of the login. A later password change makes the login invalid. */
   readonly userGeneration: number;
   /**
-   * The version number of the users and roles when the leader checked the command's permissions. If the number has changed
-   * by the time the command is applied, the permissions are checked again.
+   * The revision that the users and roles had when the leader checked the command's permissions. If users or roles have
+   * changed by the time the command is applied, the permissions are checked again.
    */
   readonly permissionRevision: number;
 }
@@ -44,8 +44,9 @@ export interface SessionStamp {
   /** The client has received the results up to this sequence number, so the servers may discard those results. */
   readonly acknowledged: number;
   /**
-   * When the client created the session, in ms on the clock by which leases expire. The client learns that clock from a
-   * server. The servers refuse to open a session that is too old, so a late retry cannot reopen an ended session.
+   * When the client created the session, in ms on the cluster's lease clock (the clock by which leases expire). The client
+   * gets this time from a server. The servers refuse to open a session whose `bornMs` is too old. This keeps a late retry
+   * from reopening a session that has already ended.
    */
   readonly bornMs: number;
 }
@@ -127,8 +128,8 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
 }
 
 /**
- * Checks and skips the time, author and session of an encoded command, without creating objects. Throws DecodeError in the
- * same cases as the constructor of `CommandHead`.
+ * Validates the head and the session of an encoded command, and moves `reader` past them. Creates no objects. Throws
+ * DecodeError in the same cases as the constructor of `CommandHead`.
  */
 export function checkHead(reader: ByteReader): void {
   checkTime(reader.u53());

@@ -51,9 +51,9 @@ export type Command =
   | TestCommand;
 
 /**
- * The types of encoded commands. A transaction that uses leases or expiry has its own type, `timed-transaction`, because the
- * type byte must show which features a server needs to apply the command. An old server without leases does not know this
- * type, and asks for an upgrade.
+ * The types of encoded commands. A transaction that uses leases or expiry has its own type, `timed-transaction`, so that the
+ * type byte alone shows which features a server needs to apply the command. An old server without leases does not know this
+ * type, and reports that it must be upgraded.
  */
 type EncodedType = Command["type"] | "timed-transaction";
 
@@ -145,10 +145,11 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
   }
 }
 
-/** Returns an encoded command that raises the cluster's feature level to `level`. */
+/** Pass `timeMs: 0`, so that this command does not advance the cluster's lease clock. */
 export function levelCommand(level: number): Bytes {
   const writer = new ByteWriter(32);
-  // A command's `timeMs` normally advances the clock by which leases expire. 0 leaves that clock unchanged.
+  // Pass `timeMs: 0`, so that this command leaves the cluster's lease clock unchanged. A command's `timeMs` normally
+  // advances that clock.
   encodeCommand(writer, { type: "level", timeMs: 0, session: undefined, ...nobody, level });
   return writer.take();
 }

@@ -21,8 +21,8 @@ export interface Execution {
   /** How many bytes were read from the store so far. */
   readonly readBytes: number;
   /**
-   * Writes the command's changes to the state. Before the call, run all steps and advance `State.clockMs` to the command's
-   * timestamp.
+   * Writes the command's changes to the state. The caller must first call `step` until it returns true, and advance
+   * `State.clockMs` to the command's timestamp.
    */
   finish(changed: OnChange): Result;
   /** How much work `finish` has done, in steps. One step is the work of visiting one key. Read this only after `finish`. */

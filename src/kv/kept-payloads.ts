@@ -1,7 +1,10 @@
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
 import { keptPayloadOverheadBytes } from "./state-limits.ts";
 
-/** Describes the data (payload) of one command's result. The session `owner` keeps that data, in case the client retries. */
+/**
+ * Describes the payload (data) of one command's result. The session `owner` keeps the payload, so that it can return the
+ * same result if the client retries the command.
+ */
 export interface KeptPayload<Owner> extends Linked<KeptPayload<Owner>> {
   readonly owner: Owner;
   /** The command's number in its session. */

@@ -1,12 +1,12 @@
 /**
- * The record of a key in a message to a client: the value, the revisions at which the key was created and last modified, the
- * number of its versions, and its lease and expiry.
+ * The encoding of a key's record in a message to a client. A record holds the value, the revisions at which the key was
+ * created and last modified, the number of its versions, and optionally its lease and expiry time (`lifetime`).
  *
  *     record   := value bytes, [0, lifetime], created varint, modified varint, count varint
  *     lifetime := flags u8 (1 lease, 2 expires), [lease id], [expires varint]
  *
- * `created` is never 0, so a 0 after the value means that `lifetime` follows. Example, the value "a", put once at revision
- * 2, which expires at time 300: 01 61 00 02 AC 02 02 02 01.
+ * A 0 after the value means that `lifetime` follows. This is unambiguous, because `created` is never 0. Example: the value
+ * "a" was put once, at revision 2, and expires at time 300. Its record is 01 61 00 02 AC 02 02 02 01.
  */
 
 import { type KeyRecord, type Lifetime, withLifetime } from "../leveldb/record.ts";
@@ -71,8 +71,9 @@ export function decodeLifetime(reader: ByteReader): Lifetime {
 }
 
 /**
- * Strips the lease and expiry fields from all key records in `message`, for a client that is too old to decode them.
- * `decode` must parse the whole message. If it throws DecodeError, the message is returned unchanged.
+ * Removes the lease and expiry fields from all key records in `message`, for a client that is too old to decode them.
+ * `decode` is called to find the records, so it must parse the whole message. If `decode` throws DecodeError, the message is
+ * returned unchanged.
  */
 export function withoutLifetimes(message: Bytes, decode: (reader: ByteReader) => unknown): Bytes {
   const cutter = new LifetimeCutter(message);

@@ -1,6 +1,6 @@
 /**
- * The keys of the store. The first byte of a key says what the row contains. The rows of `x` belong to this node alone. All
- * other rows are replicated, and belong to a snapshot.
+ * The layout of the store's keys. The first byte of a key says what the row contains. Rows that begin with `x` belong to
+ * this node alone. All other rows are replicated, and are included in Raft snapshots.
  *
  *     a  attached keys: the keys of each lease             l  leases
  *     b  boots: the starts of the members' processes       m  meta: level, revision, clock and hash of the state

@@ -15,8 +15,8 @@ export interface PageLimits {
 }
 
 /**
- * One page of a range read scans at most this many keys, including tombstones. This bounds the work even if `hasTime` is
- * always true, as in the simulator.
+ * The maximum number of keys, including tombstones, that a range read scans for one page. This limits the work even if
+ * `PageLimits.hasTime` never returns false, as in the simulator.
  */
 const visitsMax = 4096;
 /** A range read calls `PageLimits.hasTime` once per this many scanned keys. */
@@ -165,8 +165,8 @@ class PageWriter {
   }
 
   /**
-   * Adds a key to the page and increments `count`. A read that only counts keys adds nothing to the page. Returns false, and
-   * does nothing, if the key's row does not fit.
+   * Adds a key to the page, increments `count`, and returns true. If the key's row does not fit, changes nothing and returns
+   * false. If the request asks only for the number of keys, increments `count` without adding the key.
    */
   #found(key: Bytes, record: KeyRecord): boolean {
     const { reads } = this.#read;

@@ -30,8 +30,9 @@ export interface RangeRead {
   /** The maximum number of rows in all pages together; 0 for no limit. */
   readonly limit: number;
   /**
-   * The size limit of a page, in bytes. If it is 0 or above the server's limit, the server uses its own. Only a page with a
-   * single record may exceed the limit. A page may be small or empty although more pages follow.
+   * The size limit of a page, in bytes. If it is 0 or above the server's limit, the server's limit applies. Only a page with
+   * a single record may exceed the limit. A small or empty page does not mean that the range has ended: more pages may
+   * follow.
    */
   readonly bytesMax: number;
   /**
@@ -59,11 +60,14 @@ export interface Page {
   readonly next: Bytes | undefined;
 }
 
-/** One `RangeRead` may list at most this many keys. To read more, send several requests with the same revision. */
+/**
+ * The maximum length of the list of keys in one `RangeRead`. To read more keys, send several requests with the same
+ * revision.
+ */
 export const listKeysMax = visitedKeysMax;
 /**
- * The maximum size of an encoded `RangeRead`, in bytes. A reply contains the `RangeRead` for the next page, and must still
- * have room for a record of the maximum size.
+ * The maximum size of an encoded `RangeRead`, in bytes. The limit exists because a reply contains the `RangeRead` for the
+ * next page, and must also have room for a record of the maximum size.
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 

@@ -116,7 +116,7 @@ export function statusOf(number: number): Status | undefined {
 }
 
 /**
- * Whether the state machine has run a command that got this status, with or without success. If so, the client must not
+ * Whether this status means that the state machine has run the command, successfully or not. If so, the client must not
  * resend the command with a new sequence number, because the command would run twice.
  */
 export function isDecided(status: Status): status is DecidedStatus {

@@ -3,7 +3,7 @@ import { type Bytes, fromUtf8 } from "../lib/bytes.ts";
 import type { ByteReader } from "../lib/codec.ts";
 import { sessionNameBytesMax } from "./state-limits.ts";
 
-/** A cache of recently decoded session names, indexed by hash. Its length must be a power of two. */
+/** A cache of recently decoded session names, indexed by the hash of the name. The array's length must be a power of two. */
 const recent = new Array<string>(4096).fill("");
 
 /**

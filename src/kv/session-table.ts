@@ -1,15 +1,17 @@
 /**
  * Makes sure that each command is applied only once, even when its client sends it several times (section 6.3 of the Raft
  * thesis). The table remembers which commands of each session were applied, and their results. It is part of the replicated
- * state: every replica changes it alike at the same log index, and it reads no local clock.
+ * state: every replica makes the same change at the same log index, and the table reads no local clock.
  *
  * A session is the numbered commands of one client. It opens with its first command. After that, the table admits only the
- * command with the next number. A repeated command gets the original result. A session ends when it had no command for
- * `sessionLifeMs`. When the table is full and another session opens, the session whose last command is the oldest ends, too.
+ * command with the next number. A repeated command gets the original result. A session ends after `sessionLifeMs` without a
+ * command. If the table is full, a new session evicts the least recently used one.
  *
- * The table forgets a session that has ended. If a late retry of the first command could reopen the session, that command
- * would be applied twice. To prevent this, a session opens only if its creation time (`bornMs`) is at most `sessionLifeMs`
- * ago, and is later than that of every session evicted from a full table.
+ * The table forgets a session that has ended. A late retry of the first command must not reopen that session, or the command
+ * would be applied twice. So the table checks when the client created the session (`bornMs`). It opens the session only if
+ * both are true:
+ * - The session is at most `sessionLifeMs` old.
+ * - The session was created later than every session that the table has evicted.
  */
 import { assert } from "../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
@@ -55,8 +57,8 @@ interface Session {
   first: number;
   results: KeptResult[];
   /**
-   * The size and log index of each payload in `results`, oldest first. All sessions share one memory limit for payloads.
-   * Most sessions have no payloads, so the array is created on first use.
+   * The size and log index of each payload (a result's data) in `results`, oldest first. Used to enforce the memory limit
+   * for payloads, which all sessions share. Undefined until first needed, because most sessions have no payloads.
    */
   payloads: KeptPayload<Session>[] | undefined;
   /** Whether the store has a record of the session. */
@@ -102,13 +104,14 @@ export class SessionTable {
   readonly #byActivity = new LinkedList<Place>();
   /**
    * The sessions that must still be saved to the store, or deleted from it. The order matters when a new session has the
-   * name of an ended one. Both use the same store key, so the deletion of the old session comes first.
+   * same name as an ended one, because both then use the same store key. The old session must be deleted before the new one
+   * is saved.
    */
   readonly #byChange = new LinkedList<Place>();
   /**
-   * The table refuses to open a session that its client created at or before this time. Evicting a session raises this time
-   * to at least the session's creation time (`bornMs`). So a late retry cannot reopen that session and apply a command
-   * twice.
+   * A session can be opened only if its creation time (`bornMs`) is later than this time. When the table evicts a session,
+   * it raises this time to at least that session's creation time. This prevents a late retry from reopening the evicted
+   * session and applying a command twice.
    */
   #bornFloorMs: number;
   readonly #payloads = new KeptPayloads<Session>();
@@ -177,9 +180,9 @@ export class SessionTable {
   }
 
   /**
-   * Drops the result data that the sessions of these users keep for retries. A retry then gets ErrResultGone. Call when the
-   * users lose permissions, because the data may contain values that they may no longer read. The results of failed commands
-   * stay, because they contain no values.
+   * Drops the result payloads that the sessions of these users keep for retries. A retry then gets ErrResultGone. Call this
+   * when the users lose permissions: a payload may contain values that its user is no longer allowed to read. The payloads
+   * of failed commands stay, because they contain no values.
    */
   dropPayloadsOf(principals: ReadonlySet<number>): void {
     if (principals.size === 0) return;
@@ -232,7 +235,10 @@ export class SessionTable {
     while (payloads.length > 0 && payloads[0]!.sequence < first) this.#payloads.remove(payloads.shift()!);
   }
 
-  /** Returns a copy of a result to keep for retries. Drops a payload of more than `keptPayloadBytesMax` bytes. */
+  /**
+   * Returns a copy of a result, which the session keeps to answer retries. The copy has no payload if the payload is larger
+   * than `keptPayloadBytesMax` bytes.
+   */
   #keepPayload(session: Session, index: number, { status, revision, payload }: Result): KeptResult {
     if (payload.length > keptPayloadBytesMax) return { status, revision, payload: undefined };
     const place = newPayload(session, session.last, index, payload.length);
@@ -272,8 +278,8 @@ export class SessionTable {
   }
 
   /**
-   * Removes a session before it expires, to make room. From now on, only sessions that began later than this one can open.
-   * Otherwise a late retry could reopen this session, and its command would be applied twice.
+   * Removes a session before it expires, to make room. Also raises `#bornFloorMs`, so that only sessions created after this
+   * one can be opened. Otherwise a late retry could reopen the removed session, and its command would be applied twice.
    */
   #evict(session: Session): void {
     this.#bornFloorMs = Math.max(this.#bornFloorMs, session.bornMs);
@@ -313,7 +319,7 @@ function resultOf({ status, revision, payload }: KeptResult): Result {
 }
 
 const sessionVersion = 2;
-/** If a session has dropped the payload of a result, `encodeSession` writes this number instead of the payload's size. */
+/** In an encoded session, this value in a payload's size field means that the session has dropped the payload. */
 const goneMark = 1;
 
 /**

@@ -19,13 +19,14 @@ export const sessionResultsMax = 256;
 /** The maximum length of a session's name, in bytes. The client library generates names of 21 bytes. */
 export const sessionNameBytesMax = 64;
 /**
- * The highest timestamp that a command may carry, in ms: the maximum of a Date. Numbers above 2 ** 53 are inexact, so the
- * cluster's clock must stay below that. The clock never goes back, so one huge timestamp would break it forever.
+ * The highest timestamp that a command may carry, in ms. It is the maximum of a Date. The limit keeps the cluster's clock
+ * below 2 ** 53, above which numbers are inexact. That clock never goes back, so it could never recover from one huge
+ * timestamp.
  */
 export const commandTimeMsMax = 8_640_000_000_000_000;
 /**
- * The maximum size, in bytes, of a result's data (payload) that the servers keep to answer a retry. They do not keep larger
- * data, and a retry then gets ErrResultGone.
+ * The maximum size, in bytes, of a result's payload that the servers keep to answer a retry. A larger payload is not kept,
+ * and a retry of that command gets ErrResultGone.
  */
 export const keptPayloadBytesMax = 1024;
 /**
@@ -87,7 +88,7 @@ export const expireCountMax = 4096;
 export const expireBytesMax = 4 * 1024 * 1024;
 /** The maximum number of users. It is low because deleting a role may rewrite every user, which blocks the event loop. */
 export const usersMax = 4096;
-/** At most this many roles exist. Every replica holds them in memory. */
+/** The maximum number of roles. There is a limit because every replica holds all roles in memory. */
 export const rolesMax = 4096;
 /**
  * When all users and roles together take this many bytes, no user, role or grant can be added. The limit makes sure that the

@@ -76,10 +76,13 @@ export class StateMachine {
   #applied = 0;
   #hash = 0;
   /**
-   * A long command, such as a transaction, that has paused to free the event loop. No other entry is applied until it ends.
+   * The long command, such as a transaction, that is partly applied. It has paused so that it does not block the event loop.
+   * No other entry is applied until it ends.
    */
   #running: Running | undefined;
-  /** How many more keys a long-running command may visit before it must pause: see `sliceSteps`. */
+  /**
+   * How many more keys a long-running command may visit before it must pause and let the event loop run. See `sliceSteps`.
+   */
   #stepsLeft = sliceSteps;
 
   /**
@@ -165,8 +168,8 @@ export class StateMachine {
   }
 
   /**
-   * Returns the revision up to which to compact, so that about `bytes` bytes of history remain. The result is never below
-   * the revision of the last compaction (`compactRevision`).
+   * Returns the revision up to which the history must be compacted to shrink it to about `bytes` bytes. The result is never
+   * below the revision of the last compaction (`compactRevision`).
    */
   revisionBeforeBytes(bytes: number): number {
     const all = this.#state.events.bytes;
@@ -226,7 +229,7 @@ export class StateMachine {
     this.#state.usersListener = listener;
   }
 
-  /** No key expires before this wall time, in ms since 1970. Infinity when no key has a time to live. */
+  /** A lower bound for the earliest expiry time of any key, in ms since 1970. Infinity when no key has a time to live. */
   get firstExpiryMs(): number {
     return this.#state.expiries.firstMs;
   }
@@ -317,8 +320,8 @@ export class StateMachine {
 
   /**
    * Writes one page of a range read to `output`. The requested revision must be 0 (the current state), or lie between
-   * `compactRevision` and the current revision. `leaseMs` matters only for a read of leases: it is the cluster's current
-   * time, from which their remaining time is computed.
+   * `compactRevision` and the current revision. `leaseMs` is the current time on the cluster's lease clock. It is used only
+   * when leases are read, to compute their remaining time.
    */
   writePage(output: ByteWriter, read: RangeRead, limits: PageLimits, leaseMs = this.clockMs): void {
     if (isAboutLeases(read)) return writeLeasePage(output, this.#state, read, limits, leaseMs);
@@ -503,19 +506,22 @@ interface Meta {
   readonly compactRevision: number;
   /** The approximate total size of all key changes ever recorded, in bytes. Discarding old history does not lower it. */
   readonly historyBytes: number;
-  /** The next scan for expired keys starts at this key of the expiry index. Before it, the index has only tombstones. */
+  /**
+   * The key of the expiry index at which the next scan for expired keys starts. All index entries before it are tombstones.
+   */
   readonly walkFrom: Bytes;
 }
 
 /**
- * Encodes `Meta`, the record in which the store keeps the state's level, revision, clocks and hash:
+ * Encodes `Meta`, the record in which the store keeps the state machine's feature level, revision, clocks and hash:
  *
  *     meta    := version of the state u8 (5), level u16, revision varint, clockMs varint, wallMs varint, bornFloorMs varint,
  *                hash u32, [history], [expiry]
  *     history := compactRevision varint, historyBytes varint            from level 2 on
  *     expiry  := walkFrom bytes                                         from level 3 on
  *
- * New fields are written only from their feature level on, so older builds can read the record until the level rises.
+ * `history` and `expiry` are written only after the cluster has reached their feature level. Until then, older builds that
+ * do not know these fields can still read the record.
  */
 export function encodeMeta(meta: Meta): Bytes {
   const writer = new ByteWriter(32);

@@ -9,9 +9,15 @@ import { UserTable } from "./users/user-table.ts";
 
 /** Callbacks for the audit log. The state machine calls them when users or roles change, and when it denies a command. */
 export interface UsersListener {
-  /** Called after a command has changed users or roles. `author` is the sender's user name, or undefined if it has none. */
+  /**
+   * Called after a command has changed users or roles. `author` is the name of the user who sent the command, or undefined
+   * if there is no such name.
+   */
   changed(command: Author & { readonly change: UserChange }, author: string | undefined): void;
-  /** Called when a committed command or lease renewal is skipped, because the user `principal` lacks the permission. */
+  /**
+   * Called when the state machine skips a committed command or a lease renewal because its user lacks the permission.
+   * `principal` is the id of that user.
+   */
   denied(type: string, principal: number): void;
 }
 
@@ -26,7 +32,7 @@ export interface State {
   revision: number;
   /** The oldest revision that can be read. */
   compactRevision: number;
-  /** The history of which keys each revision has changed. Recorded from feature level 2 on. */
+  /** The event history: for each revision, the keys that it has changed. It is recorded from feature level 2 on. */
   readonly events: EventLog;
   readonly leases: LeaseTable;
   readonly users: UserTable;
@@ -59,8 +65,9 @@ export function emptyState(store: Store, supportedLevel: number): State {
 }
 
 /**
- * Converts a command's timestamp `timeMs` from the lease clock (the cluster's own clock, by which leases expire) to wall
- * time, in ms since 1970. The lease clock must never go back, so a `timeMs` below the state's `clockMs` counts as `clockMs`.
+ * Converts a command's timestamp `timeMs` to wall time, in ms since 1970. `timeMs` is a time on the lease clock, the
+ * cluster's own clock for lease expiry. That clock must never go back. So if `timeMs` is before the clock's current time
+ * (`clockMs`), `clockMs` is used instead.
  */
 export function wallMsAt({ clockMs, wallOffsetMs }: State, timeMs: number): number {
   return Math.max(clockMs, timeMs) + wallOffsetMs;

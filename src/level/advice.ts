@@ -3,8 +3,8 @@ import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 const repairAdvice = "restore the folder from a copy, or call repair() to keep what can still be read";
 
 /**
- * Adapts a store error to an embedded database. The store's advice to replace the damaged node only fits a cluster, so it
- * becomes advice to restore a copy or call `repair()`. Errors without that advice are returned unchanged.
+ * Rewrites the advice in a store error for an embedded database. The store advises replacing the damaged node, which makes
+ * sense only in a cluster. The new advice is to restore a copy or call `repair()`. Other errors are returned unchanged.
  */
 export function withEmbeddedAdvice<Thrown>(error: Thrown): Thrown | KvraftError {
   if (!(error instanceof KvraftError) || !error.message.includes(replaceNodeAdvice)) return error;

@@ -51,8 +51,8 @@ export interface Range {
 }
 
 /**
- * The maximum size of a batch, in bytes. A whole batch goes into one memtable, which uses 32-bit addresses. If that memtable
- * is nearly full, a huge batch could overflow them.
+ * The maximum size of a batch, in bytes. A batch must fit into one memtable, even one that is nearly full. A huge batch
+ * could overflow the memtable's 32-bit addresses.
  */
 const batchBytesMax = 128 * 1024 * 1024;
 
@@ -260,7 +260,10 @@ export class LevelDB {
     }
   }
 
-  /** Converts read options for the store. Returns undefined if none is set, which selects the store's fast path. */
+  /**
+   * Converts the caller's read options to those of the store. Returns undefined if no option is set, because the store reads
+   * faster without an options object.
+   */
   #readOptions(options: ReadOptions | undefined): StoreReadOptions | undefined {
     const fillCache = options?.fillCache;
     if (typeof options === "object" && options !== null && Symbol.dispose in options)

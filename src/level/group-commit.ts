@@ -20,8 +20,9 @@ interface Group {
 }
 
 /**
- * Commits writes in call order. Writes that arrive during a sync form a group that shares the next sync. A write with
- * `sync` becomes visible only after its sync, so readers never see it while a power cut could still undo it.
+ * Commits writes in call order. Writes that arrive during a sync form a group that shares the next sync. A write with the
+ * option `sync` becomes visible only after it is synced, so that readers never see such a write if a power cut could still
+ * undo it.
  */
 export class GroupCommit {
   readonly #logged: LoggedStore;
@@ -133,7 +134,8 @@ export class GroupCommit {
     this.#groups.shift();
     if (batch.approximateSize <= keptBufferBytesMax) this.#spare = batch;
     batch.clear();
-    // Defer the next group, so that the callers whose promises have just settled can add their next writes to it.
+    // Start the next group of writes a little later. The callers whose writes have just finished can then still add their
+    // next writes to that group.
     const next = this.#groups[0];
     if (next !== undefined) this.#clock.soon(() => this.#begin(next));
   }

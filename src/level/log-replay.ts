@@ -20,12 +20,16 @@ export function appliedOf(store: Store): Applied {
 }
 
 /**
- * If the write-ahead log has more bytes than this, `open` and `close` flush its writes to table files. For a smaller log,
- * starting the worker thread for a flush would take too long. So `open` copies those writes into a new log file instead.
+ * If the write-ahead log has more bytes than this, `open` and `close` flush its writes to table files. A smaller log is not
+ * worth the time that it takes to start the worker thread for a flush. `open` copies such a log's writes into a new log file
+ * instead.
  */
 export const smallLogBytesMax = 256 * 1024;
 
-/** A validated write-ahead log. `bytes` is the total size of `files`. `writes` are the unflushed writes, without gaps. */
+/**
+ * A validated write-ahead log. `bytes` is the total size of `files`. `writes` are the logged writes that the store has not
+ * flushed yet. Their sequence numbers are consecutive.
+ */
 export interface CheckedLog {
   readonly files: readonly LogFile[];
   readonly bytes: number;
@@ -33,9 +37,10 @@ export interface CheckedLog {
 }
 
 /**
- * Reads the logged writes after the sequence number `flushed`, and stops at the first gap. Changes no file.
+ * Reads the writes that follow the sequence number `flushed` from the write-ahead log, and stops at the first missing write.
+ * Changes no file.
  *
- * A gap in unsynced writes is normal after a power cut, and all writes after the gap are dropped. Throws CORRUPTION if
+ * After a power cut, it is normal that an unsynced write is missing. All later writes are then dropped. Throws CORRUPTION if
  * the missing write was synced, or if `paranoidChecks` is set and later writes exist.
  */
 export function readCheckedLog(
@@ -66,8 +71,8 @@ export function readCheckedLog(
 }
 
 /**
- * Replays the write-ahead log into a newly opened store. The replayed writes are flushed or copied to a new log, and the
- * old log files are deleted. Returns the new log.
+ * Replays the write-ahead log into a newly opened store. Copies the replayed writes that are not flushed yet to a new log,
+ * and then deletes the old log files. Returns the new log.
  */
 export function recover(env: EmbeddedEnv, folder: string, store: Store, checked: CheckedLog): WriteAheadLog {
   const { files } = checked;
@@ -97,8 +102,8 @@ function copyInto(log: WriteAheadLog, payloads: readonly Bytes[]): void {
 }
 
 /**
- * Deletes the log files and syncs the folder. The files must not reappear after a crash: they may hold writes that
- * recovery has dropped, whose sequence numbers will be reused.
+ * Deletes the log files, and syncs the folder so that they cannot reappear after a crash. This matters because the files may
+ * hold writes that recovery has dropped, and new writes will reuse the sequence numbers of those writes.
  */
 export function removeLog(
   disk: Disk,

@@ -43,8 +43,8 @@ export class LoggedStore {
       this.store.close();
       throw error;
     }
-    // Release the recovered writes for garbage collection. The store keeps the callbacks above, and their closure would keep
-    // `checked` alive.
+    // Let the garbage collector free the recovered writes. They would otherwise stay in memory, because the store keeps the
+    // callback `checkLog`, which refers to `checked`.
     checked = undefined;
     isRecovered = true;
   }
@@ -65,7 +65,8 @@ export class LoggedStore {
    */
   trySeal(): boolean {
     this.#checkFailure();
-    // Poll for the worker's messages. They cannot arrive through the event loop while the caller writes in a tight loop.
+    // Handle any pending messages from the background worker now (`pause(0)` does not wait). If the caller writes in a tight
+    // loop, the event loop does not run and cannot deliver them.
     this.store.pause(0);
     if (!this.store.canSeal) return false;
     this.store.seal(appliedOf(this.store));
@@ -73,7 +74,7 @@ export class LoggedStore {
     return true;
   }
 
-  /** Blocks until `makeRoom` succeeds. */
+  /** Blocks until the store has room for another write (`makeRoom` returns true). */
   waitForRoom(): void {
     while (!this.makeRoom()) this.store.pause(pauseMs);
   }

@@ -60,7 +60,8 @@ export function storeOptionsOf(options: Options, clock: Clock): StoreOptions {
   const { compression, infoLog } = options;
   checkKinds(options);
   checkRange("writeBufferSize", options.writeBufferSize, writeBufferBytesMin, writeBufferBytesMax);
-  // The store checks the next three options, too, but its error messages would call them by their internal names.
+  // The store also checks the next three options. Check them here first, because the store's error messages use internal
+  // option names.
   checkRange("cacheSize", options.cacheSize, 0, 64 * 1024 ** 3);
   checkRange("blockSize", options.blockSize, 1024, 1024 ** 2);
   checkRange("maxFileSize", options.maxFileSize, 1024, 4 * 1024 ** 3);
@@ -96,8 +97,8 @@ const refused = {
 };
 
 /**
- * Throws for an option with a wrong type (see `types`) or an unsupported one (see `refused`). Unknown options are
- * allowed, because abstract-level and its plugins pass their own along.
+ * Throws if an option has the wrong type (see `types`) or is not supported (see `refused`). Unknown options are allowed,
+ * because abstract-level and its plugins pass along options of their own.
  */
 function checkKinds(options: Options): void {
   for (const [name, type] of Object.entries(types)) {

@@ -4,8 +4,8 @@ import { type LogFile, recordsOf } from "./log-record.ts";
 
 export interface LogContent {
   /**
-   * The encoded batch of each write, by sequence number, in no particular order. An empty value means that the write's
-   * record is missing: the log has only a sync marker (an empty record) with this sequence number.
+   * Maps the sequence number of each write to its encoded batch, in no particular order. An empty value means that the write
+   * itself is missing from the log: only a sync marker (an empty record) with this sequence number was found.
    */
   readonly payloads: Map<number, Bytes>;
   /** The highest sequence number up to which the log was synced, according to the `synced` fields of its records. */
@@ -15,9 +15,11 @@ export interface LogContent {
 }
 
 /**
- * Reads all writes with sequence numbers above `after`, even if the numbers have gaps. Throws FORMAT for a record of an
- * unknown format, and DecodeError for a record header with a number out of range.
+ * Reads from the log files all writes with a sequence number above `after`. Does not stop at a gap in the numbers.
+ *
  * Recovery copies the log, so after a crash a write may be in two files. The result has that write only once.
+ *
+ * Throws FORMAT for a record of an unknown format, and DecodeError for a record header with a number out of range.
  */
 export function readLog(disk: Pick<Disk, "read">, files: readonly LogFile[], after: number): LogContent {
   const log = { payloads: new Map<number, Bytes>(), synced: 0, bytes: 0 };

@@ -17,9 +17,9 @@ export class Turns {
   }
 
   /**
-   * Usually returns `result` directly. After every `keysPerTurn` keys, returns a promise instead, which resolves with
-   * `result` after a turn of the event loop. Call it after each operation, with the number of keys that the operation
-   * touched.
+   * Lets a long series of operations yield to the event loop. Call this after each operation, with the number of keys that
+   * it touched. Usually returns `result` directly. After every `keysPerTurn` keys, returns a promise instead, which resolves
+   * with `result` after a turn of the event loop.
    */
   after<Result>(keys: number, result: Result): Result | Promise<Result> {
     this.#keys += Math.max(1, keys);

@@ -22,7 +22,7 @@ export class WriteAheadLog {
   readonly #folder: string;
   /** The open log files, oldest first. */
   readonly #files: OpenLogFile[] = [];
-  /** The file that takes the next record. Undefined if the next record begins a new file. */
+  /** The file to which the next record is appended. Undefined if the next record will start a new file. */
   #current: OpenLogFile | undefined;
   #writer = new ByteWriter();
   #sequence: number;
@@ -75,9 +75,9 @@ export class WriteAheadLog {
   }
 
   /**
-   * Appends a record with no payload, which only says how far the log is synced. This lets recovery report damage in the
-   * last synced writes. Without the record, that damage could look like an append that a crash interrupted, and recovery
-   * would silently drop those writes.
+   * Appends a sync marker: a record without a payload that only says how far the log is synced. With the marker, recovery
+   * can tell that the last writes were synced, and reports any damage in them. Without it, recovery could mistake that
+   * damage for an append that a crash interrupted, and would silently drop those writes.
    */
   noteSynced(): void {
     const newest = this.#files.at(-1);

@@ -4,8 +4,8 @@ import { KvraftError, replaceNodeAdvice } from "../lib/error.ts";
 import { manifestName } from "./folder-names.ts";
 
 /**
- * File names of Google's LevelDB. A single match is enough to refuse a folder, because a damaged database may have lost
- * the rest of its files.
+ * Matches the file names of Google's LevelDB. One such file is enough for kvraft to refuse a folder, because a damaged
+ * Google LevelDB database may have lost its other files.
  */
 const googleName = /^(CURRENT|MANIFEST-\d{6,}|\d{6,}\.(ldb|sst))$/;
 
@@ -24,15 +24,17 @@ export function refuseForeignFolder(disk: Disk, folder: string, action: string):
 }
 
 /**
- * Throws IDENTITY if `folder` is a server's data folder or directly inside one, because a server's state may change only
- * through its Raft log. `action` names the refused operation in the error message, for example "repair".
+ * Throws IDENTITY if `folder` is a server's data folder or a direct subfolder of one. Such a folder is refused because a
+ * server's state may change only through its Raft log. `action` names the refused operation in the error message, for
+ * example "repair".
  */
 export function refuseServerFolder(disk: Disk, folder: string, action: string): void {
   const isDataFolder = (path: string) =>
     disk.exists(`${path}/identity`) &&
     (disk.exists(`${path}/boots`) || disk.exists(`${path}/store/${manifestName}`)) &&
     disk.list(path).includes("identity");
-  // A server's store is a subfolder of its data folder, so check the parent too. "/.." also works through a symlink.
+  // A server's store is a subfolder of its data folder, so check the parent folder too. Appending "/.." finds the real
+  // parent even if `folder` is a symlink.
   if (!isDataFolder(folder) && !isDataFolder(`${folder}/..`)) return;
   throw new KvraftError(
     "IDENTITY",

@@ -2,23 +2,23 @@
  * An ordered map from keys to values, with LevelDB's interface. All calls are synchronous.
  *
  * The store has no write-ahead log. Its owner keeps a log (in kvraft: the Raft log). A write changes only the memory. A
- * flush makes the writes durable, together with `applied`: the last log entry whose writes are included. After a crash
- * the owner applies the later log entries again.
+ * flush makes the writes durable, together with `applied`: the last log entry whose writes are included. After a crash, the
+ * owner applies the later log entries again.
  *
- * `seal` flushes in a worker thread and returns at once. An owner with an event loop calls it when `isFull` is true.
- * `flush` blocks the thread, possibly for seconds.
+ * There are two ways to flush. `seal` starts a flush in a worker thread and returns at once. An owner with an event loop
+ * calls it when `isFull` is true. `flush` blocks the calling thread, possibly for seconds.
  *
- * Only the thread that opened the store may call it; a lock file keeps other processes out. After `close` all calls
- * throw CLOSED, except `close` and the properties (`sequence`, `applied` and so on). "Requires ..." names a duty of the
- * caller: a call that breaks it is a bug and throws an AssertionError.
+ * Only the thread that opened the store may call it; a lock file keeps other processes out. After `close`, all calls throw
+ * CLOSED, except `close`, `pause` and the properties (such as `sequence`). In the comments below, "Requires ..." states
+ * a precondition. Violating it is a bug in the caller, and throws an AssertionError.
  */
 import type { DiskLock } from "../env/disk/disk.ts";
 import { assert } from "../lib/assert.ts";
 import { type Bytes, compareBytes, copyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { filesPerMemtable, pauseEveryBytes, pauseMsMax, pressureOf, sealedMax } from "./backpressure.ts";
 import { DurableScan, type ScanOptions } from "./install/durable-scan.ts";
 import type { Install, InstallHooks } from "./install/install.ts";
-import type { InstallState } from "./install/install-messages.ts";
 import type { Applied } from "./manifest.ts";
 import { Memtable, MemtablePool } from "./memtable/memtable.ts";
 import { type IteratorOptions, type LevelDBOptions, type ReadOptions, Snapshot, viewOf } from "./options.ts";
@@ -45,14 +45,6 @@ import { destroyFolder, openFolder } from "./store-folder.ts";
 import { UpkeepThread } from "./upkeep/upkeep-thread.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-/** At most this many sealed (immutable) memtables may wait for the worker thread to flush them. */
-const sealedMax = 2;
-/** With `autoFlush`, the store checks whether to pause the writer each time this many bytes have been written. */
-const pauseEveryBytes = 256 * 1024;
-const pauseMsMax = 4;
-/** The memtable grows with the store: its target size is the total size of the table files divided by this number. */
-const filesPerMemtable = 64;
-
 export class LevelDB {
   readonly #upkeep: UpkeepThread;
   readonly #cache: BlockCache;
@@ -68,7 +60,10 @@ export class LevelDB {
   readonly #readers = new Set<{ close(): void }>();
   #memtable: Memtable;
   #sequence: number;
-  /** The oldest readable sequence number that `raiseHistoryFloor` last set, or 0. The next flush saves it in MANIFEST. */
+  /**
+   * The highest value set by `raiseHistoryFloor`, or 0. The store may discard the history before this sequence number. The
+   * next flush saves the value in MANIFEST.
+   */
   #raisedFloor = 0;
   #stalls = 0;
   #pausedAtBytes = 0;
@@ -140,8 +135,8 @@ export class LevelDB {
   }
 
   /**
-   * The index and term of the last Raft log entry that the most recently installed state includes. `beginInstall` installs
-   * such a state from another store. {0, 0} if no state was ever installed.
+   * The index and term of the last Raft log entry included in the most recently installed snapshot (a copy of another store,
+   * see `beginInstall`). {0, 0} if no snapshot was ever installed.
    */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
@@ -163,9 +158,7 @@ export class LevelDB {
     return isNearLimit || bytes >= this.#memtableBytesMax || (bytes >= usualBytes && !this.isSealed);
   }
 
-  /**
-   * Whether `seal` may be called now. True if fewer than two sealed (immutable) memtables wait for the worker to flush them.
-   */
+  /** Whether `seal` may be called now: fewer than two sealed (immutable) memtables wait for the worker to flush them. */
   get canSeal(): boolean {
     return this.#upkeep.sealed.length < sealedMax;
   }
@@ -193,13 +186,10 @@ export class LevelDB {
    * falls behind with flushes or merges.
    */
   get pressure(): number {
-    // The memtable is near its hard size limit and cannot be sealed yet, so all writes must wait.
+    // Stop all writes if the memtable is near its hard size limit and cannot be sealed yet.
     if (this.#memtable.isNearLimit && !this.canSeal) return 1;
-    const full = Math.max(1, this.#memtableBytesMax);
-    const waiting = this.#memtable.bytes + this.#sealedBytes;
-    const memory = (waiting / full - (1 + sealedMax / 2)) / (sealedMax / 2);
-    const runs = (this.#upkeep.runs.runs.length - 3 * this.#runsMax) / (3 * this.#runsMax);
-    return Math.min(1, Math.max(0, memory, runs));
+    const memtables = (this.#memtable.bytes + this.#sealedBytes) / Math.max(1, this.#memtableBytesMax);
+    return pressureOf(memtables, this.#upkeep.runs.runs.length, this.#runsMax);
   }
 
   /**
@@ -231,8 +221,9 @@ export class LevelDB {
   }
 
   /**
-   * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. Ends with the version that
-   * a read at `historyFloor` sees. A key outside the `versioned` range has only one version.
+   * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. The last version returned
+   * is the one that was current at `historyFloor`, the oldest readable sequence number. A key outside the `versioned` range
+   * has only one version.
    * The caller must read the result in a loop, or close it. Throws as `get` does.
    */
   versions(key: Bytes, options?: ReadOptions): KeyVersions {
@@ -262,8 +253,8 @@ export class LevelDB {
   }
 
   /**
-   * Deletes `key`. A missing key is not an error. The sequence number, durability, requirements and errors are as for
-   * `put`.
+   * Deletes `key`. A missing key is not an error. The rules of `put` for `sequence`, durability, installs and errors apply
+   * here too.
    */
   delete(key: Bytes, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);
@@ -403,9 +394,8 @@ export class LevelDB {
   }
 
   /**
-   * Starts reading the store's flushed data in chunks, to copy it to another store. Call `close` on the scan to release its
-   * files. Temporary rows (those with the key prefix `LevelDBOptions.dropped`) are included only if `options.withHistory` is
-   * set.
+   * Starts reading the store's flushed data in chunks, to copy it to another store. Close the scan to release its files.
+   * The scan skips temporary rows (keys with the prefix `LevelDBOptions.dropped`), unless `options.withHistory` is set.
    */
   scanDurable(options: ScanOptions = {}): DurableScan {
     this.#checkOpen();
@@ -432,7 +422,11 @@ export class LevelDB {
         hooks.installed();
       },
     };
-    return this.#upkeep.beginInstall(ownHooks, (state) => this.#checkNewer(state));
+    return this.#upkeep.beginInstall(ownHooks, ({ sequence, applied }) => {
+      const known = this.#upkeep.sealed[0]?.applied ?? this.applied;
+      assert(applied.index > known.index, "an installed state is newer than the store");
+      assert(sequence >= this.#sequence, "sequence numbers never go back");
+    });
   }
 
   /**
@@ -502,32 +496,22 @@ export class LevelDB {
       if (this.#autoFlush && this.failure === undefined && !this.#upkeep.isReplacing)
         this.flush(this.applied);
     } finally {
-      this.#closeAll();
+      this.#isClosed = true;
+      for (const reader of [...this.#readers]) reader.close();
+      for (const view of this.#views) view.release();
+      this.#views.clear();
+      // Unlock only if the worker has stopped. Otherwise it may still write, so keep the lock until process exit.
+      if (this.#upkeep.close()) this.#lock.release();
     }
-  }
-
-  #closeAll(): void {
-    this.#isClosed = true;
-    for (const reader of [...this.#readers]) reader.close();
-    for (const view of this.#views) view.release();
-    this.#views.clear();
-    // Unlock only if the worker has stopped. Otherwise it may still write, so keep the lock until process exit.
-    if (this.#upkeep.close()) this.#lock.release();
   }
 
   get #sealedBytes(): number {
     return this.#upkeep.sealed.reduce((sum, { memtable }) => sum + memtable.bytes, 0);
   }
 
-  #checkNewer({ sequence, applied }: InstallState): void {
-    const known = this.#upkeep.sealed[0]?.applied ?? this.applied;
-    assert(applied.index > known.index, "an installed state is newer than the store");
-    assert(sequence >= this.#sequence, "sequence numbers never go back");
-  }
-
   /**
-   * Begins an empty memtable after an install has replaced the store's content, and continues from the new state's sequence
-   * number. The old memtable stays in memory while iterators or snapshots use it.
+   * Updates this object after an install has replaced the store's content: starts an empty memtable, and takes the sequence
+   * number from the installed data. The old memtable stays in memory while iterators or snapshots use it.
    */
   #followInstall(): void {
     this.#memtable.done();
@@ -540,9 +524,12 @@ export class LevelDB {
     return new Memtable(this.#pool, this.#retention.versioned);
   }
 
+  get #memtables(): Memtable[] {
+    return [this.#memtable, ...this.#upkeep.sealed.map(({ memtable }) => memtable)];
+  }
+
   #takeView(): View {
-    const memtables = [this.#memtable, ...this.#upkeep.sealed.map(({ memtable }) => memtable)];
-    return View.take(memtables, this.#upkeep.runs.runs, this.#sequence);
+    return View.take(this.#memtables, this.#upkeep.runs.runs, this.#sequence);
   }
 
   /**
@@ -552,10 +539,7 @@ export class LevelDB {
   *#versions(key: Bytes, options: ReadOptions | undefined): IterableIterator<FoundVersion, undefined> {
     const sequence = this.#sequenceOf(options, key);
     const view = viewOf(options);
-    const memory = view?.memory ?? [
-      { memtable: this.#memtable, stamp: undefined },
-      ...this.#upkeep.sealed.map(({ memtable }) => ({ memtable, stamp: undefined })),
-    ];
+    const memory = view?.memory ?? this.#memtables.map((memtable) => ({ memtable, stamp: undefined }));
     for (const { memtable, stamp } of memory) {
       const version = versionIn(memtable, key, stamp, sequence);
       if (version !== undefined) yield version;
@@ -564,8 +548,8 @@ export class LevelDB {
   }
 
   /**
-   * Returns `options.sequence`, or Infinity (the newest state) if it is unset. Throws if `key` cannot be read at that
-   * sequence number. `key` is omitted when the read is for an iterator.
+   * Returns the sequence number to read at: `options.sequence`, or Infinity (the newest state) if that is unset. Throws if
+   * `key` cannot be read at that sequence number. Omit `key` when creating an iterator.
    */
   #sequenceOf(options: ReadOptions | undefined, key?: Bytes): number {
     const sequence = options?.sequence;

@@ -52,7 +52,8 @@ export interface TableFile {
   readonly bytes: number;
   readonly blocks: number;
   /**
-   * The checksum of the file's footer. It identifies the whole file, because the footer covers all other block checksums.
+   * The checksum of the file's footer. It identifies the whole file, because the footer contains a checksum over the
+   * checksums of all other blocks.
    */
   readonly checksum: number;
   readonly smallest: Bytes;
@@ -88,8 +89,8 @@ export interface RunState {
 }
 
 /**
- * An unfinished merge. It moves keys in ascending order from the input runs to the output run. In `Manifest.runs`, the
- * output comes after its inputs.
+ * An unfinished merge. It moves keys in ascending order from the input runs to the output run. The list `Manifest.runs` has
+ * the output run after the input runs.
  */
 export interface MergeState {
   /** Ids of the runs that are merged, newest first. They are adjacent in the list of runs. */

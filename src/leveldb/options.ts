@@ -65,8 +65,8 @@ export interface LevelDBOptions {
    */
   readonly versioned?: VersionedRange | undefined;
   /**
-   * Rows with this key prefix are temporary. The store may drop such a row once it is older than `historyFloor`, the oldest
-   * readable sequence number. The prefix must be outside the key range `versioned`. Default: none.
+   * The key prefix of temporary rows. The store may drop such a row once its sequence number is below `historyFloor`, the
+   * oldest readable sequence number. The prefix must be outside the key range of the option `versioned`. Default: none.
    */
   readonly dropped?: DroppedRows | undefined;
   /**
@@ -96,8 +96,10 @@ export interface ReadOptions {
   readonly snapshot?: Snapshot;
   /**
    * Reads the state right after the write with this sequence number. Throws COMPACTED when that state is no longer kept, and
-   * INVALID_ARGUMENT when no such write exists yet. The store keeps past states only for the keys in its option `versioned`.
-   * In a past state, an iterator skips all other keys, and `get` throws COMPACTED for them.
+   * INVALID_ARGUMENT when no such write exists yet.
+   *
+   * The store keeps past states only for the keys in the range `versioned` (an option of the store). When you read a past
+   * state, an iterator skips the keys outside that range, and `get` throws COMPACTED for them.
    */
   readonly sequence?: number;
   /** Whether blocks that are read from files go into the cache. Default: true for one key, false for an iterator. */

@@ -6,14 +6,14 @@
  *     flags   = 1 tombstone | 2 complete | 4 lease is present | 8 expires is present
  *     value   = the rest of the bytes; a tombstone has none
  *
- * `created` is the sequence number at which the key was created, and `count` its number of versions since. A tombstone
- * (a deletion) has neither field, and is always `01 03`. Example: `01 00 AC 02 01 68 69` has `created` 300, `count` 1
- * and the value "hi".
+ * `created` is the sequence number at which the key was created, and `count` is the number of its versions since then. A
+ * tombstone (a deletion) has neither field, and is always `01 03`. Example: `01 00 AC 02 01 68 69` has `created` 300,
+ * `count` 1 and the value "hi".
  *
- * A put does not read older versions on disk. So `created` and `count` may at first be **partial**: they cover only the
- * puts in the same memtable. Older memtables or runs (sorted sets of rows on disk) may contain more puts. A record is
- * **complete** when it covers all puts since the key was created. Merges and `LevelDB.getRecord` combine the records of
- * a key (`foldLife`).
+ * A put does not look up the key's older versions on disk. So `created` and `count` may at first be **partial**: they cover
+ * only the puts in the same memtable, although older memtables or table files may contain earlier puts. A record is
+ * **complete** when these fields cover all puts since the key was created. Merges and `LevelDB.getRecord` compute the
+ * complete values by combining the key's records (`foldLife`).
  */
 import { type Bytes, copyRange, emptyBytes, fromHex } from "../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
@@ -38,16 +38,16 @@ export interface KeyRecord extends Lifetime {
 }
 
 /**
- * A decoded record: what one memtable or run says about a version of a key. The sequence number of the version is
- * stored beside the record, not in it.
+ * A decoded record: the value and metadata of one version of a key, as one memtable or run stores them. The version's
+ * sequence number is stored beside the record, not in it.
  */
 export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   readonly isTombstone: boolean;
   /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
   readonly isComplete: boolean;
   /**
-   * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, this is only the
-   * earliest put known to this record: an older memtable or run may hold earlier ones.
+   * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, the true number may be
+   * lower, because an older memtable or run may hold earlier puts of the key.
    */
   readonly created: number;
   /**
@@ -69,8 +69,8 @@ export interface Life {
 }
 
 /**
- * A key's creation sequence number and version count (`Life`), with writable fields. A scan reuses one such object to avoid
- * allocations.
+ * A mutable `Life`, which holds the sequence number at which a key was created and its number of versions. A scan reuses one
+ * such object to avoid allocations.
  */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
@@ -228,8 +228,8 @@ interface StoredPlace extends MutableLife {
 }
 
 /**
- * Reads an encoded record, which is at [start, end) of `bytes`, into `place`. The value stays in `bytes`. Throws DecodeError
- * if the header of the record is damaged.
+ * Decodes the record at [start, end) of `bytes` into the output object `place`. The value is not copied: `place` gets only
+ * its offsets in `bytes`. Throws DecodeError if the header of the record is damaged.
  */
 export function readStored(bytes: Bytes, start: number, end: number, place: StoredPlace): void {
   readLife(bytes, start, end, place);
@@ -265,7 +265,7 @@ function afterVarint(bytes: Bytes, offset: number): number {
   return at + 1;
 }
 
-/** The most bytes by which a record can grow when `copyWithLife` replaces its two varints, `created` and `count`. */
+/** The maximum number of bytes that a record can grow by when `copyWithLife` rewrites its varints `created` and `count`. */
 export const lifeGrowthBytesMax = 16;
 
 /**
@@ -297,8 +297,8 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 }
 
 /**
- * Combines the metadata of one key (its creation sequence number `created`, and its `count` of puts) from a newer and an
- * older memtable or run:
+ * Combines two sets of metadata of the same key, one from a newer and one from an older memtable or run. The metadata is
+ * `created`, the sequence number that created the key, and `count`, the number of puts since then.
  *
  * - If `newer` already counts all puts (`isComplete`), returns `newer`.
  * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.

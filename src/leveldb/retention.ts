@@ -13,7 +13,10 @@ export interface VersionedRange {
   readonly end?: Bytes | undefined;
 }
 
-/** Merges drop a row if its key begins with the byte `prefix` and it is older than the oldest readable sequence number. */
+/**
+ * Selects the rows that merges drop: those whose key begins with the byte `prefix`, once they are older than the oldest
+ * readable sequence number.
+ */
 export interface DroppedRows {
   readonly prefix: number;
 }
@@ -54,8 +57,9 @@ function isBefore(bytes: Bytes, keyStart: number, keyEnd: number, other: Bytes):
 }
 
 /**
- * Checks that the store can be read at `sequence`. The newest sequence number, `present`, is always readable. Throws
- * INVALID_ARGUMENT for a higher one. Throws COMPACTED for an older one below `floor`, where the kept history begins.
+ * Checks that the store can be read at `sequence`. `present` is the newest sequence number, and `floor` is where the kept
+ * history begins. Throws INVALID_ARGUMENT if `sequence` is above `present`, and COMPACTED if it is below `floor`. `present`
+ * itself is always readable, even if it is below `floor`.
  */
 export function checkReadable(sequence: number, floor: number, present: number): void {
   if (sequence > present)

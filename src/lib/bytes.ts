@@ -88,8 +88,8 @@ export function copyBytes(bytes: Bytes): Bytes {
 }
 
 /**
- * Returns a copy of the view `bytes` if its buffer, `chunk`, is over 1 KiB and more than twice as long as `bytes`. Otherwise
- * returns `bytes` itself. The copy prevents a small view from keeping a large buffer in memory.
+ * Returns `bytes` or a copy of it, so that a small view does not keep a large buffer in memory. `chunk` is the buffer that
+ * `bytes` points into. The copy is made if `chunk` is over 1 KiB and more than twice as long as `bytes`.
  *
  * The caller passes `chunk` because reading `bytes.buffer` allocates an object, which is slower than most copies.
  */

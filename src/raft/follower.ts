@@ -17,8 +17,8 @@ export class Follower {
   readonly #log: RaftLog;
   readonly #onAppended: (entries: readonly Entry[]) => void;
   /**
-   * How far this node has accepted a leader's entries; they may not be on disk yet. `index` is the highest accepted index.
-   * `term` is the term of that leader, which may differ from the term of the entry.
+   * `index` is the highest log index that this node has accepted from a leader. The accepted entries may not be on disk yet.
+   * `term` is that leader's term, which may differ from the term of the entry at `index`.
    */
   #accepted: EntryId = { term: 0, index: 0 };
 

@@ -25,10 +25,10 @@ export interface LeaderOptions {
   /** Flow control: the leader sends a follower no more entries while this many sent bytes are unacknowledged. */
   readonly windowBytesMax: number;
   /**
-   * The retry interval for an unanswered snapshot offer or probe. A probe is an AppendEntries message that searches for the
-   * last entry that leader and follower have in common.
+   * The interval between heartbeats. The leader also repeats an unanswered snapshot offer or probe at this interval. A probe
+   * is an AppendEntries message that searches for the last entry that leader and follower have in common.
    */
-  readonly probeTicks: number;
+  readonly heartbeatTicks: number;
   /**
    * When a follower acknowledges nothing new for this many ticks, the leader assumes that the unacknowledged entries
    * were lost. It then asks the follower again where the two logs agree, and continues from there.
@@ -54,6 +54,7 @@ export class Leader {
   readonly #firstIndex: Index;
   /** The pending leadership transfer: its target, its age in ticks, and whether TimeoutNow was sent (`isAsked`). */
   #transfer: { readonly to: NodeId; ticks: number; isAsked: boolean } | undefined;
+  #heartbeatElapsed = 0;
 
   /**
    * Create the Leader before appending the new term's no-op entry, because the constructor records `log.lastIndex + 1` as
@@ -69,7 +70,10 @@ export class Leader {
     return this.#progress;
   }
 
-  /** The sequence number in current heartbeats. A quorum must echo this number to confirm reads (read-rounds.ts). */
+  /**
+   * The number that this leader currently puts into its heartbeats, as `context`. Waiting reads are confirmed when a quorum
+   * has sent this number back in heartbeat replies (read-rounds.ts).
+   */
   get readContext(): number {
     return this.#reads.context;
   }
@@ -150,7 +154,7 @@ export class Leader {
     if (progress === undefined) return;
     progress.isActive = true;
     if (reply.accepted) {
-      // No correct follower acknowledges entries that the leader does not have. Ignore such a reply.
+      // Ignore a reply that acknowledges entries beyond the end of the leader's log. Only a faulty follower sends it.
       if (reply.index > this.#options.log.lastIndex) return;
       if (progress.accepted(reply.index)) this.maybeCommit();
     } else {
@@ -167,18 +171,21 @@ export class Leader {
   }
 
   /**
-   * Advances each follower's retry timer, and cancels a leadership transfer that has timed out.
+   * Advances each follower's retry timer, cancels a leadership transfer that has timed out, and sends due heartbeats.
    *
-   * To confirm reads, the leader may first send a heartbeat to only some followers. If the reads still wait for a quorum,
-   * this method sends the heartbeat to the other followers.
+   * Also helps reads that still wait for a quorum. The heartbeat that confirms them may have gone to only some followers, so
+   * this method sends it to the others.
    */
   tick(): void {
     if (this.#reads.isUnderWay)
       for (const [to, progress] of this.#progress)
         if (progress.sentContext < this.#reads.context) this.#sendHeartbeat(to, progress);
-    const { probeTicks, stuckTicks } = this.#options;
-    for (const progress of this.#progress.values()) progress.tick(probeTicks, stuckTicks);
+    const { heartbeatTicks, stuckTicks } = this.#options;
+    for (const progress of this.#progress.values()) progress.tick(heartbeatTicks, stuckTicks);
     if (this.#transfer !== undefined && ++this.#transfer.ticks >= stuckTicks) this.#transfer = undefined;
+    if (++this.#heartbeatElapsed < heartbeatTicks) return;
+    this.#heartbeatElapsed = 0;
+    this.broadcastHeartbeat();
   }
 
   /**
@@ -233,9 +240,10 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Limit `commit` to `match`. If `commit` were beyond the end of the follower's log, the follower would conclude that its
-    // disk has lost entries. Send 0 until an entry of this term is committed. Only then is it certain that a quorum shares
-    // this leader's log.
+    // Never send a commit index above `match`. A follower that gets a commit index beyond the end of its log concludes that
+    // its disk has lost entries.
+    // Send 0 until an entry of this term is committed, because only then is it certain that a quorum shares this leader's
+    // log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;
@@ -252,8 +260,8 @@ export class Leader {
     }
     if (progress.state === "probe") {
       if (progress.isPaused) return;
-      // A probe tests whether the follower's log matches ours. Send entries with it, unless it is a retry. If the logs
-      // match, this saves a round trip.
+      // Send a probe: an AppendEntries that tests whether the follower's log matches ours. Include entries, which saves a
+      // round trip if the logs match. A retried probe carries no entries, because those sent earlier may still arrive.
       this.#send(to, progress.next, !progress.isRetry && progress.next <= log.lastIndex);
       progress.isPaused = true;
       return;

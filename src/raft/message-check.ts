@@ -22,8 +22,8 @@ export interface Receiver {
    */
   readonly acceptedIndex: Index;
   /**
-   * The number of the latest heartbeat round (`Heartbeat.context`) that this node has started to confirm its leadership for
-   * reads. 0 if this node is not the leader.
+   * The sequence number (`Heartbeat.context`) of this node's latest heartbeat round. The leader uses these rounds to confirm
+   * its leadership before it serves reads. 0 if this node is not the leader.
    */
   readonly readContext: number;
 }
@@ -70,7 +70,8 @@ export function problemOf(message: Message, receiver: Receiver): string | undefi
  * are protected:
  *
  * - committed entries (paper 5.4.3)
- * - entries that this node has accepted in this term, because the leader of a term only appends (paper 5.3)
+ * - entries that this node has accepted from the current leader, because a leader never overwrites its own entries (paper
+ *   5.3)
  */
 function problemOfEntries({ entries, term }: AppendEntries, receiver: Receiver): string | undefined {
   const { log } = receiver;

@@ -10,8 +10,8 @@ export class Outbox {
   }
 
   /**
-   * Holds `message` back until log write `writeId` is durable. Consecutive acknowledgements of entries that wait for the
-   * same write are coalesced into one.
+   * Holds `message` back until the log write `writeId` is durable. If several acknowledgements of entries in a row wait for
+   * the same write, only the newest one is kept.
    */
   hold(writeId: number, message: Message): void {
     const last = this.#held.at(-1);

@@ -19,8 +19,8 @@ export class Progress {
   /** If true, the leader waits for a reply or a timeout before it sends this follower the next probe or snapshot offer. */
   isPaused = false;
   /**
-   * Whether the next probe (an AppendEntries that searches for where the logs match) is a retry. A retry carries no entries,
-   * because the entries that the leader sent earlier may still arrive.
+   * Whether the next probe is a retry. A probe is an AppendEntries that tests whether the follower's log matches the
+   * leader's. A retry carries no entries, because the entries that the leader sent earlier may still reach the follower.
    */
   isRetry = false;
   /**
@@ -38,9 +38,9 @@ export class Progress {
   sentContext = 0;
   sentCommit: Index = 0;
   /**
-   * Whether this follower gets the next extra heartbeat that the leader sends to confirm reads (ReadIndex). To save
-   * messages, only the followers that formed the quorum of the last such round have this flag. Each periodic heartbeat sets
-   * the flag for all followers again.
+   * Whether the leader includes this follower in the next round of extra heartbeats that confirm reads (ReadIndex). To save
+   * messages, a round goes only to the followers that formed the quorum in the previous round. Each periodic heartbeat sets
+   * the flag to true for all followers again.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */
@@ -118,9 +118,10 @@ export class Progress {
   }
 
   /**
-   * Pauses entries and snapshot offers to an unreachable follower until the next retry (see `tick`).
+   * Stops sending entries and snapshot offers to an unreachable follower until the next retry (see `tick`).
    *
-   * May be called after every failed connection attempt: a repeated call neither delays the retry nor resets `next`.
+   * It is safe to call this after every failed connection attempt: a repeated call neither delays the retry nor resets
+   * `next`.
    */
   becomeUnreachable(): void {
     if (this.state === "replicate") this.#become("probe");

@@ -26,7 +26,10 @@ export class RaftLog {
    * The field becomes undefined again when the log on disk has been reset, too.
    */
   #start: EntryId | undefined;
-  /** True while a disk write that discards the old log is in flight. Such a write follows the installation of a snapshot. */
+  /**
+   * True while the disk write that discards the old log is in progress. The old log is discarded after a snapshot has been
+   * installed.
+   */
   #isStarting = false;
 
   /**
@@ -183,8 +186,9 @@ export class RaftLog {
   }
 
   /**
-   * Call before each log write. If a snapshot has replaced the log, the next call returns the snapshot's last entry. All
-   * other calls return undefined. Pass the entry as `start` of the write, so that the log on disk is reset, too.
+   * Returns the id of a snapshot's last entry if that snapshot has replaced the log since the previous call. Otherwise
+   * returns undefined. Call this before each log write, and pass the result as the write's `start`. The write then resets
+   * the log on disk, too.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;
@@ -211,8 +215,8 @@ export class RaftLog {
       if (entry.index !== this.#durable + 1 || !this.has(entry)) break;
       this.#durable = entry.index;
     }
-    // Drop durable entries from memory; later reads get them from the disk. Keep all entries from `#unwritten` on, because
-    // the disk may still have outdated entries at their indexes.
+    // Drop durable entries from memory; later reads get them from the disk. But keep the entries that have not been handed
+    // to a disk write yet (from `#unwritten` on). At their indexes, the disk may still hold older, replaced entries.
     const kept = Math.min(this.#durable + 1, this.#unwritten);
     if (kept > this.#offset) {
       this.#front.splice(0, kept - this.#offset);

@@ -57,7 +57,6 @@ export class Raft {
   #leadership: Leader | undefined;
   /** The votes received in the current campaign. Undefined unless this node is a pre-candidate or candidate. */
   #ballot: Ballot | undefined;
-  #heartbeatElapsed = 0;
   #uncommittedBytes = 0;
   #hardStateChanged = false;
   /** The leader that has offered a snapshot since the last call of `takeSnapshotOffer`. */
@@ -76,8 +75,8 @@ export class Raft {
     this.#log = new RaftLog(options.log, options.hardState.commit, options.applied);
     this.#stalls = new Stalls(options, this.#log, this.#write);
     this.#follower = new Follower(this.#log, (entries) => this.#adoptConfigurations(entries));
-    // A crash during a snapshot install can leave the stored current term below the snapshot's term, so raise it. The log is
-    // then empty, and `last` is the snapshot's last entry.
+    // A crash during a snapshot install can leave the stored term lower than the snapshot's term, so raise it. After such
+    // a crash the log is empty, and `last` is the last entry that the snapshot covers.
     if (this.#log.isEmpty) this.#reachTerm(this.#log.last.term);
     assert(this.#log.last.term <= this.#term, "the log holds no entry of a later term");
     for (const index of options.log.configurations)
@@ -103,10 +102,7 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /**
-   * Call after the process was suspended for `ticks` ticks. If this node leads, it steps down when the pause was long enough
-   * for the others to elect a new leader.
-   */
+  /** Call after this process was paused for `ticks` ticks. A leader steps down if the pause allowed for an election. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
@@ -129,7 +125,10 @@ export class Raft {
     return undefined;
   }
 
-  /** Proposes a command. It is committed when takeCommitted returns an entry with the returned index and term. */
+  /**
+   * Proposes a command, and returns the index and term of its log entry. The command is committed once `takeCommitted`
+   * returns an entry with that index and term.
+   */
   start(command: Bytes): StartResult {
     if (this.#role !== "leader") return { ok: false, reason: "not-leader", leader: this.#leader };
     if (this.#uncommittedBytes > this.#options.uncommittedBytesMax || this.#leadership!.isTransferring)
@@ -202,7 +201,7 @@ export class Raft {
     return { ok: true };
   }
 
-  /** Resets the match index of node `id`. Call when its process has exited, because it may restart with a shorter log. */
+  /** Call when the process of node `id` has exited. Resets its match index, because it may restart with a shorter log. */
   forget(id: NodeId): void {
     this.#leadership?.forget(id);
   }
@@ -235,7 +234,8 @@ export class Raft {
     this.#log.wrote(this.#write.end(id).entries);
     for (const message of this.#outbox.release(id)) {
       if (message.term !== this.#term) continue;
-      // The term is unchanged, so no newer leader has truncated the log. The acknowledged entries must still be there.
+      // This node is still in the term of the message, so no newer leader has truncated its log. So the entries that the
+      // reply acknowledges must be durable now.
       if (message.kind === "append-entries-reply")
         assert(message.index <= this.#log.durable, "what was accepted is durable when its write is done");
       if (message.to === this.#options.id) this.#dispatch(message);
@@ -248,7 +248,7 @@ export class Raft {
   /** Returns the next entries to apply: at most `bytesMax` bytes of data, but at least one entry if there is one. */
   takeCommitted(bytesMax: number): readonly Entry[] {
     const entries = this.#log.takeCommitted(bytesMax);
-    // Entries of earlier terms were never added to `#uncommittedBytes`, so they are not subtracted.
+    // `#uncommittedBytes` counts only entries of the current term, so subtract only those.
     if (this.#leadership !== undefined)
       for (const entry of entries) if (entry.term === this.#term) this.#uncommittedBytes -= entry.data.length;
     return entries;
@@ -292,7 +292,7 @@ export class Raft {
     return this.#leader;
   }
 
-  /** Whether the configuration in force is committed. */
+  /** Whether the newest configuration (list of members) is committed. Only then may the next membership change begin. */
   get isSettled(): boolean {
     return this.#configurations.isSettled;
   }
@@ -318,8 +318,7 @@ export class Raft {
   // ---- The leader's periodic work: quorum check and heartbeats ----
 
   #tickLeader(leadership: Leader): void {
-    const { electionTicksMin, heartbeatTicks } = this.#options;
-    if (this.#timer.elapsed >= electionTicksMin) {
+    if (this.#timer.elapsed >= this.#options.electionTicksMin) {
       this.#timer.elapsed = 0;
       if (!leadership.checkQuorum())
         return this.#becomeFollower(this.#term, undefined, "heard from no quorum");
@@ -327,9 +326,6 @@ export class Raft {
     const why = this.#stalls.reasonToStepDown(leadership, voters(this.configuration).length);
     if (why !== undefined) return this.#becomeFollower(this.#term, undefined, why);
     leadership.tick();
-    if (++this.#heartbeatElapsed < heartbeatTicks) return;
-    this.#heartbeatElapsed = 0;
-    leadership.broadcastHeartbeat();
   }
 
   // ---- Changing between follower, candidate and leader ----
@@ -390,14 +386,12 @@ export class Raft {
     this.#leader = this.#options.id;
     this.#ballot = undefined;
     this.#timer.elapsed = 0;
-    this.#heartbeatElapsed = 0;
     this.#uncommittedBytes = 0;
     this.#leadership = new Leader({
       ...this.#options,
       term: this.#term,
       configuration: () => this.#configurations.latest,
       log: this.#log,
-      probeTicks: this.#options.heartbeatTicks,
       stuckTicks: this.#options.electionTicksMin,
       send: (message) => this.#outbox.send(message),
     });
@@ -425,8 +419,7 @@ export class Raft {
       }
     }
     if (message.kind === "request-vote-reply" && message.preVote && message.granted) {
-      // A granted pre-vote carries the term of an election that has not begun yet. So count the vote, but do not adopt its
-      // term.
+      // Count the pre-vote, but keep the current term: the reply carries the term of an election that has not begun yet.
       if (this.#role === "pre-candidate" && message.term === this.#term + 1)
         this.#countVote(message.from, true, true);
       return false;
@@ -493,8 +486,8 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // The sender has no leader either, and we refused it only because its log is behind ours. So it would vote for us. Start
-    // a new pre-vote now, instead of waiting for the election timeout.
+    // Start a new pre-vote now, instead of waiting for the election timeout. This node has refused the vote only because the
+    // sender's log is behind its own. The sender has no leader either, so it would vote for this node.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 
@@ -511,8 +504,8 @@ export class Raft {
   }
 
   #handleRequestVoteReply(message: RequestVoteReply): void {
-    // A granted pre-vote that arrives here belongs to an earlier campaign, so ignore it. One for the current campaign has a
-    // higher term than this node, so `#adoptTerm` has handled it.
+    // Ignore a granted pre-vote here: it belongs to an earlier campaign. A pre-vote that is granted for the current campaign
+    // carries this node's term + 1, so `#adoptTerm` handles it and it never gets here.
     if (message.preVote && message.granted) return;
     const wanted = message.preVote ? "pre-candidate" : "candidate";
     if (this.#role !== wanted) return;
@@ -551,7 +544,7 @@ export class Raft {
     this.#outbox.send({ kind: "heartbeat-reply", from: to, to: from, term, context });
   }
 
-  /** Accepts the leader's offer of a snapshot, unless this node can catch up from the leader's log. */
+  /** Records the leader's offer of a snapshot. If this node has the snapshot's entries already, acknowledges them. */
   #handleInstallSnapshot(message: InstallSnapshot): void {
     const answer = this.#follower.installSnapshot(message);
     if (answer === undefined) this.#snapshotOffer = message.from;
@@ -573,7 +566,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Call when the commit index may have moved. A leader steps down once its removal as a voter is committed (paper 6). */
+  /** Call after the commit index may have moved. If the leader's own removal is now committed, it steps down (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);

@@ -47,8 +47,8 @@ export class Stalls {
   /**
    * Returns the reason why this leader must step down, or undefined if it may go on. There are two cases:
    *
-   * - A write to the log hangs. The leader steps down after `diskStallTicks`. If entries that a quorum has committed are not
-   *   on its own disk yet, it waits at most `electionTicksMax`.
+   * - A write to the log hangs. The leader steps down after `diskStallTicks`. If its own disk still lacks committed entries,
+   *   it steps down after `electionTicksMax` at the latest.
    * - The store hangs. The leader first tries to transfer the leadership, and steps down if no other node takes over in
    *   time. In a cluster with a single voter, it stays the leader.
    */

@@ -128,8 +128,9 @@ export interface AppendEntriesReply extends Envelope {
 export interface Heartbeat extends Envelope {
   readonly kind: "heartbeat";
   /**
-   * The leader's commit index, but at most the last index that this follower has acknowledged. So if the follower's log ends
-   * before this index, its disk has lost entries. The value is 0 until the leader has committed an entry in its own term.
+   * The index up to which the follower may commit: the smaller of the leader's commit index and the last index that this
+   * follower has acknowledged. If the follower's log ends before this index, its disk has lost acknowledged entries. The
+   * value is 0 until the leader has committed an entry in its own term.
    */
   readonly commit: Index;
   /** The number of this heartbeat round. Followers send it back. Replies from a quorum confirm the reads of this round. */
@@ -191,11 +192,11 @@ export function isFromLeader({ kind }: Message): boolean {
 }
 
 /**
- * A change that the caller of `Raft.takeWrite` must write to the log on disk. Messages that depend on it are held until the
- * caller reports it as durable with `Raft.wrote(id)` (thesis 3.8).
+ * A change to the log on disk. `Raft.takeWrite` returns it, and the caller must write it, and call `Raft.wrote(id)` once it
+ * is durable. Until then, Raft holds back the messages that depend on the change (thesis 3.8).
  *
- * `entries` replace the log from the first entry's index on, and leave no gap. If `start` is set, the log is first emptied
- * and restarts after the entry `start`.
+ * `entries` replace all log entries from the index of `entries[0]` on. They never leave a gap in the log. If `start` is set,
+ * the log is first emptied, and then continues after the entry `start`.
  */
 export interface Write {
   /** Writes are numbered 1, 2, 3 and so on. */

@@ -177,8 +177,8 @@ class Check {
   }
 
   /**
-   * Checks one segment file. `scan` holds the state gathered from the earlier segments. Returns the scan to use for the
-   * next segment: `scan` itself, or a fresh one if this segment was damaged.
+   * Checks one segment file. `scan` holds the state gathered from the earlier segments. Returns the `LogScan` to use for the
+   * next segment. That is `scan` itself, or a new one if this segment was damaged.
    */
   #segment(scan: LogScan, segment: StoredSegment, next: StoredSegment | undefined): LogScan {
     let current = scan;

@@ -65,8 +65,8 @@ export class LogMap {
   /**
    * Appends a segment file to the log, and drops the existing entries from `header.firstIndex` on.
    *
-   * The new segment replaces all batches (log writes) after batch `header.afterBatch`. If an old segment holds only replaced
-   * batches, this method removes it from the log. Returns the removed segments.
+   * The new segment continues the log after the batch (log write) `header.afterBatch`, so any later batches in old segments
+   * become obsolete. Removes the old segments that hold only obsolete batches, and returns them.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;

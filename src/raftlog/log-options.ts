@@ -13,8 +13,8 @@ export interface LogOptions {
    */
   readonly aheadBytes: number;
   /**
-   * The maximum bytes of zeros that one preallocation step writes. Large steps can delay log appends; small steps need more
-   * syncs.
+   * The maximum number of zero bytes that the log writes in one step when it preallocates file space. Large steps can delay
+   * log appends. Small steps need more syncs.
    */
   readonly fillBytes: number;
   /**
@@ -34,15 +34,15 @@ export interface LogOptions {
    */
   readonly openSegmentsMax: number;
   /**
-   * The number of a batch (log write) that is known to be synced; 0 turns the check off. If the log ends before this batch,
-   * opening fails, because the log is an old copy or has lost its newest files.
+   * The log must contain the batch (log write) with this number, because that batch is known to be synced. If the log ends
+   * earlier, opening fails: the log is an old copy or has lost its newest files. 0 turns this check off.
    *
    * The node keeps this number outside the log, in the file `admitted`.
    */
   readonly batchMin: number;
   /**
-   * If set, `Persister.open` drops old segments whose entries are already in the store (the database of the node). It
-   * does so before it writes anything, because the disk may be full.
+   * If set, `Persister.open` deletes old segments whose entries the node's store has already applied and synced. It deletes
+   * them before it writes anything, to make room in case the disk is full.
    */
   readonly stored?: StoredPart;
 }

@@ -87,8 +87,8 @@ export class LogWriter {
   }
 
   /**
-   * Starts a batch (one write to the log). The caller puts the records into the returned writer, and then calls `append` or
-   * `begin`.
+   * Starts a batch (one write to the log). The caller puts the records into the returned writer. It then writes the batch
+   * with `append` (asynchronous) or with `begin` (blocking, into a new segment file).
    */
   startBatch(): ByteWriter {
     if (this.#writer.length > writerBytesMax) this.#writer = new ByteWriter(writerBytes);
@@ -117,8 +117,9 @@ export class LogWriter {
   }
 
   /**
-   * Creates a segment file with the batch that `startBatch` prepared, and blocks until the file is durable. The batch gets
-   * the number `number + 1`. `afterBatch` and `link` are the number and header checksum of the previous batch in the log.
+   * Creates a segment file, and blocks until it is durable. The file's first batch (log write) is the one that the caller
+   * has prepared with `startBatch`. It gets the batch number `number + 1`. `afterBatch` is the number of the batch that
+   * precedes it in the log, and `link` is the header checksum of that preceding batch.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;

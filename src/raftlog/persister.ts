@@ -27,9 +27,9 @@ export interface SavedState {
   readonly hardState: HardState | undefined;
   readonly entries: readonly Entry[];
   /**
-   * The last entry of a snapshot that was just installed. If set, `saveRaftState` discards the old log and writes a new one,
-   * in which `entries` follow `start`. The commit index rises to at least `start.index`. Term and vote stay the same unless
-   * `hardState` changes them.
+   * The last entry of a snapshot that was just installed. If it is set, `saveRaftState` discards the old log, and starts a
+   * new log with `entries`, which come right after the entry `start`. The commit index rises to at least `start.index`. Term
+   * and vote stay the same unless `hardState` changes them.
    */
   readonly start?: EntryId | undefined;
 }
@@ -40,8 +40,8 @@ type Done = (error?: Error) => void;
 interface Save extends SavedState {
   readonly done: Done;
   /**
-   * The batches that are already synced. `place` is a batch's position on disk. `entriesEnd` is the index in `entries` after
-   * the batch's last entry.
+   * The batches of this call that are already synced. `place` is a batch's position on disk. The batch's last entry is
+   * `entries[entriesEnd - 1]`.
    */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */
@@ -241,9 +241,10 @@ export class Persister implements LogView {
   }
 
   /**
-   * Deletes the oldest segment file if `keep` allows it. Deletes at most one file per call, because deleting blocks the
-   * event loop; returns true if more can be deleted. Safe to call during a save. After a disk error, the log accepts no more
-   * writes.
+   * Deletes the oldest segment file if `keep` allows it. Returns true if more files can be deleted. Each call deletes at
+   * most one file, because deleting blocks the event loop.
+   *
+   * Safe to call during a save. After a disk error, the log accepts no more writes.
    */
   compact(keep: Keep): boolean {
     assert(!this.#isClosed, "a log is not written after it was closed");
@@ -289,10 +290,11 @@ export class Persister implements LogView {
   }
 
   /**
-   * Makes the last recovered batch durable by copying it into a new segment, which supersedes the original.
+   * Makes the last batch of the recovered log durable. Copies the batch into a new segment, and that copy replaces the
+   * original batch.
    *
-   * The previous process may have died before it synced that batch, or its sync may have failed, so the batch may exist
-   * only in the page cache. Earlier batches need no copy: each was synced before the next was written.
+   * The batch may exist only in the page cache: the previous process may have died before it synced the batch, or its sync
+   * may have failed. Earlier batches need no copy, because each was synced before the next was written.
    */
   #repeatLastBatch(disk: Disk, recovered: RecoveredLog): void {
     const { last } = recovered;
@@ -440,8 +442,8 @@ export class Persister implements LogView {
   }
 
   /**
-   * Updates the in-memory index of the log with the disk position of a synced batch. Returns the segments that the batch has
-   * replaced. The caller must then add the batch's entries to `#map`, and delete the returned segments.
+   * Records the disk position of a synced batch in the log's in-memory index (`#map`). Returns the segments that the batch
+   * has replaced. The caller must then add the batch's entries to `#map`, and delete the returned segments.
    */
   #showBatch({ segment, begins, offset, limit }: BatchPlace): StoredSegment[] {
     this.#lastBatch = this.#writer.lastBatch;
@@ -464,8 +466,8 @@ export class Persister implements LogView {
 }
 
 /**
- * Returns the hard state to store in the next batch of `save`. If more batches follow, caps the commit index at this batch's
- * last entry. Otherwise a crash between batches could leave a commit index beyond the end of the log.
+ * Returns the hard state to store in the next batch of `save`. If that batch is not the last, caps the commit index at the
+ * batch's last entry. Without the cap, a crash between two batches could leave a commit index beyond the end of the log.
  */
 function partState(save: Save, entriesEnd: number): HardState | undefined {
   const { hardState, entries } = save;

@@ -1,13 +1,14 @@
 /**
- * Reads a log from its files, and distinguishes the end of the log, an interrupted last write, and damage:
+ * Reads a log from its segment files. Uses these rules to tell apart the normal end of the log, an interrupted last write,
+ * and damage:
  *
  * 1. A segment gets its final name only after its header and first batch were synced (log-writer.ts). So a bad header or a
  *    bad first batch is always damage.
- * 2. The header of each segment names the batch that it follows. If that is batch 5, all bytes after batch 5 in the older
- *    segments are ignored. A missing or bad batch up to batch 5 is damage.
- * 3. In the last segment, zeros up to the end of the file mean the end of the log. Other bytes are damage if the header of
- *    a later batch follows them, because batch n is written only after batch n - 1 was synced. Otherwise they are an
- *    interrupted write.
+ * 2. The header of each segment says after which batch the segment continues the log. If that is batch 5, all bytes after
+ *    batch 5 in the older segments are ignored. A missing or bad batch up to batch 5 is damage.
+ * 3. In the last segment, the log ends normally if only zeros follow the last valid batch. Any other bytes are an
+ *    interrupted write, unless the header of a later batch follows them. Then they are damage, because batch n is written
+ *    only after batch n - 1 was synced.
  *
  * This file changes nothing on the disk.
  */
@@ -51,7 +52,7 @@ export interface TornWrite {
   readonly path: string;
   readonly offset: number;
   readonly bytes: number;
-  /** The number of the interrupted batch. */
+  /** The serial number of the batch (one write to the log) that the crash interrupted. */
   readonly batch: number;
 }
 
@@ -152,8 +153,8 @@ export class LogScan {
   }
 
   /**
-   * Reads the batches of one segment. `next` is the following segment, if any. The log continues in `next` after the batch
-   * number `next.header.afterBatch`, so this method ignores any later batches in `segment`.
+   * Reads the batches of one segment. `next` is the following segment, if any. Its header says after which batch it
+   * continues the log (`next.header.afterBatch`). This method ignores the batches of `segment` that come after that one.
    */
   segment(segment: StoredSegment, next: StoredSegment | undefined): void {
     if (this.last === undefined) this.#startFrom(segment.header);
@@ -257,8 +258,8 @@ export class LogScan {
   }
 
   /**
-   * Decides why `reader` has found no valid batch at its offset. If the log simply ends there, does nothing. If the last
-   * write was interrupted, sets `torn`. If the log is damaged, throws.
+   * Called when `reader` finds no valid batch at its offset, to find out why. If the log simply ends there, does nothing. If
+   * the last write was interrupted, sets `torn`. If the log is damaged, throws.
    */
   #checkEnd(
     segment: StoredSegment,

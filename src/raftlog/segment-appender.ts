@@ -17,8 +17,9 @@ function zerosOf(length: number): Bytes {
 }
 
 /**
- * Appends batches to the newest segment file. Preallocates space by writing zeros, because a sync is faster if the file size
- * has not changed. A batch that would overlap a preallocation write in flight waits for that write. The file's layout:
+ * Appends batches to the newest segment file. Preallocates space by writing zeros ahead of the batches, because a sync is
+ * faster if the file size has not changed. If a batch would reach into the part where zeros are still being written, it
+ * waits for that write. The file's layout:
  *
  *     header, batches | zeros, durable | zeros being written |
  *                 #position        #filledTo            #fillingTo
@@ -31,7 +32,7 @@ export class SegmentAppender {
   /** The file offset at which the next batch will be written. */
   #position: number;
   #filledTo: number;
-  /** The file offset at which the preallocation write in flight ends. Undefined if none is in flight. */
+  /** The file offset up to which zeros are being written to preallocate space. Undefined if no such write is in flight. */
   #fillingTo: number | undefined;
   #waiting: { bytes: Bytes; done: Done } | undefined;
   #isClosed = false;

@@ -28,8 +28,9 @@ export class SegmentFiles {
   }
 
   /**
-   * Appends the entries [from, limit) of `segment` to `into`, as long as their data fits into `bytesLeft`. If `into` is
-   * empty, the first entry is appended even if it does not fit. Returns the bytes left: negative if an entry did not fit.
+   * Reads the entries [from, limit) of `segment`, and appends them to the array `into`. Stops at the first entry whose data
+   * does not fit into the budget `bytesLeft`. But if `into` is empty, the first entry is always appended. Returns the
+   * remaining budget, which is negative if an entry did not fit.
    *
    * Verifies the checksums on every read, because corrupted entries must not reach other members.
    */
@@ -65,9 +66,9 @@ export class SegmentFiles {
   /**
    * Deletes segment files and syncs the folder.
    *
-   * After a crash during the call, any of the files may remain. If an older segment remains and a newer one is gone, the log
-   * has a gap. So compaction must pass one file per call, oldest first. Segments that a new segment has replaced are no
-   * longer part of the log, and may be passed together.
+   * A crash during the call may leave any subset of the files. If an older segment remains and a newer one is gone, the log
+   * has a gap. So log compaction must pass one file per call, oldest first. Several files may be passed together only if
+   * they are no longer part of the log, because a new segment has replaced them.
    */
   remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
     for (const path of paths) {

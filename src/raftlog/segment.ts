@@ -13,15 +13,15 @@
  *     firstBatch   = u53, the number of the first batch in this segment
  *     afterBatch   = u53, the batch after which this segment continues the log; 0 if this segment replaces all older ones
  *     link         = u32, the headerCrc of batch afterBatch; 0 when there is none
- *     firstIndex   = u53, the index of the first entry in this segment, also when the entry is not written yet
+ *     firstIndex   = u53, the index of the first entry in this segment, even if that entry is not written yet
  *     previousTerm = u53, the term of the entry before firstIndex
- *     term, hasVote:u8, vote:id, commit = the hard state (u53) after batch afterBatch
+ *     term, hasVote:u8, vote:id, commit = the hard state after batch afterBatch; term and commit are u53
  *     crc          = u32, CRC-32 of the 4092 bytes before it
  *
- * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. The order of the segments is the order
- * of their batches. The indexes of the entries ascend within a segment, because a batch that replaces the end of the log
- * starts a new segment. The header fills a memory page of its own. So a later write of a batch never writes the header
- * again, and cannot damage it.
+ * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. Segments are ordered by their batch
+ * numbers. Within a segment, entry indexes only increase, because a batch that replaces existing entries starts a new
+ * segment. The header is padded to a full memory page, so that writing a batch never rewrites the header and cannot damage
+ * it.
  *
  * A new log starts with batch 1 and entry 1. When a snapshot replaces the log, the next segment has afterBatch 0, and
  * firstIndex is the entry after the snapshot. The batch numbers do not restart.
@@ -49,8 +49,9 @@ const checkedBytes = segmentHeaderBytes - 4;
 export interface SegmentHeader {
   readonly firstBatch: number;
   /**
-   * The number of the batch after which this segment continues the log. Example: if it is 5 and `firstBatch` is 8, batches 6
-   * and 7 in older files are obsolete. 0 means that the log starts with this segment, and all older files are obsolete.
+   * The number of the last valid batch before this segment. Example: if it is 5 and `firstBatch` is 8, the log goes from
+   * batch 5 to batch 8, and batches 6 and 7 in older files are obsolete. 0 means that the log starts with this segment, and
+   * all older files are obsolete.
    */
   readonly afterBatch: number;
   readonly link: number;

@@ -11,8 +11,8 @@ export class TermTable {
   readonly #terms: Term[];
 
   /**
-   * `previousTerm` is the term of the entry before `firstIndex`. The table knows this term although the log does not
-   * hold the entry.
+   * Creates the table for an empty log that starts at `firstIndex`. `previousTerm` is the term of the entry just before
+   * `firstIndex`. The table remembers this term, although that entry is not in the log.
    */
   constructor(firstIndex: Index, previousTerm: Term) {
     this.#starts = [firstIndex - 1];

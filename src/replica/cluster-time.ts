@@ -17,8 +17,9 @@ import { medianOffset } from "./median-offset.ts";
  */
 const clockEntryEveryMs = 60_000;
 /**
- * The shorter interval, in ms, that is used instead of `clockEntryEveryMs` while leases exist. If all nodes restart, the
- * lease clock jumps back by at most this many ms, which extends each lease by as much.
+ * While leases exist, an idle leader writes the time to the Raft log at this interval, in ms, instead of
+ * `clockEntryEveryMs`. If all nodes restart, the lease clock jumps back to the last time in the log. So a restart extends
+ * each lease by at most this interval.
  */
 const leasedClockEntryEveryMs = 5_000;
 /** How often to check whether the cluster's wall time agrees with the voters' wall clocks, in ms. */
@@ -64,13 +65,14 @@ interface Voter {
 /**
  * Keeps the two clocks that all members share: lease time and wall time.
  *
- * **Lease time** counts the milliseconds of the leader's monotonic clock. Commands and heartbeats carry it. A new
- * leader has applied the whole log before it serves, and continues from the highest lease time that it knows. Lease
- * time stops while no leader can commit and apply entries, because no client can renew a lease then.
+ * **Lease time** is the clock by which leases expire. It advances with the leader's monotonic clock, in milliseconds. The
+ * leader sends it in commands and heartbeats. A new leader first applies its whole log, and then continues from the highest
+ * lease time that it knows. Lease time stops while no leader can commit and apply entries, because no client can renew a
+ * lease then.
  *
- * **Wall time** is lease time plus an offset in the replicated state. Only clock commands change the offset. They set
- * it to the median of the voters' clocks. Example: the wall clocks of three voters are ahead of lease time by 5 s, 6 s
- * and 900 s. Then the offset becomes 6 s, and the wrong clock has almost no effect.
+ * **Wall time** is lease time plus an offset in the replicated state. Only clock commands change the offset. They choose it
+ * so that wall time matches the median of the voters' wall clocks. Example: the wall clocks of three voters are ahead of
+ * lease time by 5 s, 6 s and 900 s. Then the offset becomes 6 s, and the wrong clock has almost no effect.
  */
 export class ClusterTime {
   readonly #options: ClusterTimeOptions;
@@ -83,34 +85,40 @@ export class ClusterTime {
   #leaseMs = 0;
   #atMs = 0;
   /**
-   * The clock by which leases expire will not pause before this monotonic time, in ms. Caches the result of `#stopsAtMs`.
+   * The cluster's lease clock keeps running at least until this time (monotonic clock, in ms). This is the cached result of
+   * `#stopsAtMs`.
    */
   #runsUntilMs = 0;
   /**
-   * `#progressAtMs` is when this leader last applied entries, or had none to apply (monotonic clock, in ms). If that is more
-   * than `electionMs` ago, the clock by which leases expire pauses. `#applied` is the applied index at the last `check`, so
-   * that the next `check` can detect progress.
+   * `#progressAtMs` is the last time at which this leader applied entries or had none to apply (monotonic clock, in ms). The
+   * lease clock pauses when this time is more than `electionMs` in the past.
+   * `#applied` is the applied index at the last call of `check`. The next call compares with it to see whether entries were
+   * applied.
    */
   #progressAtMs = 0;
   #applied = 0;
   /**
-   * The leader sends the time of the lease clock in each heartbeat, so that the next leader can continue from that time.
+   * The latest known time of the lease clock. The leader sends this time in each heartbeat, so that the next leader can
+   * continue from it.
    *
-   * - `#toldMs`: the highest such time that this node has sent or received in the term `#toldTerm`, in ms
-   * - `#toldAtMs`: when this node sent or received it, in ms on the local monotonic clock
+   * - `#toldMs`: the highest time that this node has sent or received in a heartbeat of the term `#toldTerm`, in ms
+   * - `#toldAtMs`: when this node sent or received that time, in ms on the local monotonic clock
    */
   #toldMs = 0;
   #toldAtMs = 0;
   #toldTerm: Term = 0;
   /**
-   * True if the cluster's wall time may be behind the real time, because it has paused, for example during an election. The
-   * leader must then propose a `clock` command, which corrects the wall time's offset, before any other command.
+   * True if the cluster's wall clock has paused, for example during an election, and so may be behind the real time. Before
+   * any other command, the leader must then propose a `clock` command, which corrects that clock's offset.
    */
   #isOffsetDue = false;
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
-  /** The timestamp that this leader put into its last command, or 0 if none. In ms, on the clock by which leases expire. */
+  /**
+   * The timestamp of the last command that this leader proposed, or 0 if there is none. In ms on the cluster's lease clock
+   * (the clock by which leases expire).
+   */
   #stampedMs = 0;
   /** The voters that have replied to this node in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
@@ -159,8 +167,10 @@ export class ClusterTime {
 
   /**
    * Sets `timeMs` of an outgoing Raft message.
-   * - A heartbeat carries the clock by which leases expire, so that the next leader can continue that clock.
-   * - A reply to a heartbeat or vote request carries this node's wall clock. The leader uses the median of these clocks.
+   * - A heartbeat carries the time on the lease clock (by which leases expire), so that the next leader can continue from
+   *   that time.
+   * - A reply to a heartbeat or to a vote request carries this node's wall-clock time. The leader uses the median of these
+   *   times.
    */
   stamp(message: Message): void {
     if (message.kind === "heartbeat") message.timeMs = this.#heartbeatMs();
@@ -209,8 +219,8 @@ export class ClusterTime {
   }
 
   /**
-   * Whether this node is a leader that serves requests and advances the clock by which leases expire. That clock pauses
-   * while the leader cannot commit or apply entries, because clients cannot renew their leases then.
+   * Whether the lease clock (by which leases expire) is running on this node. It runs only on a leader that serves requests.
+   * It pauses while the leader cannot commit or apply entries, because clients cannot renew their leases then.
    */
   get isRunning(): boolean {
     const nowMs = this.#options.clock.monotonicMs();
@@ -227,23 +237,29 @@ export class ClusterTime {
     return this.#stampedMs;
   }
 
-  /** Returns the next command's timestamp, in ms on the clock that expires leases. Call `prepare` first to update it. */
+  /**
+   * The timestamp for the next command, in ms on the lease clock (by which leases expire). Call `prepare` first, to bring
+   * the value up to date.
+   */
   get preparedMs(): number {
     return Math.floor(this.#leaseMs);
   }
 
-  /** The cluster's wall time for the next command, in ms since 1970. This getter reads no clock: call `prepare` first. */
+  /** The cluster's wall time for the next command, in ms since 1970. Call `prepare` first to update it. */
   get preparedWallMs(): number {
     return this.preparedMs + this.#offsetMs;
   }
 
   /**
-   * Called several times a second. On a leader, it records whether applying entries makes progress, because the lease clock
-   * (the clock by which leases expire) stops without progress. It also proposes a `clock` command, which puts the current
-   * time into the Raft log, in these cases:
+   * Called several times a second. Acts only on a leader.
    *
-   * - The leader is new, or the lease clock was paused.
-   * - No entry has carried the time for a long while.
+   * Records whether the leader is still applying entries. If the leader is stuck, the lease clock (the clock by which leases
+   * expire) pauses.
+   *
+   * Also proposes a `clock` command, which puts the current time into the Raft log, in these cases:
+   *
+   * - The leader is new, or the lease clock has resumed after a pause.
+   * - No log entry has recorded the time for a long while.
    * - The cluster's wall time differs too much from the voters' clocks.
    */
   check(): void {
@@ -253,9 +269,9 @@ export class ClusterTime {
     const { applied, last } = this.#options.raft.getState();
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
-    // Do not correct the wall time while the lease clock is paused. The cluster's wall time is the lease clock plus an
-    // offset, so it stands still too. A new offset would soon be wrong again, and every call would add another `clock`
-    // command to the log.
+    // Propose no `clock` command while the lease clock is paused. The cluster's wall time is the lease clock plus an offset,
+    // so it is paused too, and falls behind real time. A corrected offset would soon be wrong again, so every call would add
+    // another `clock` command to the log.
     if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();
@@ -265,9 +281,9 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the time to send in the next heartbeat, in ms on the clock that expires leases. That clock stands still until a
-   * new leader is ready to serve requests, because clients cannot renew their leases before then. Meanwhile, this method
-   * returns the last known time.
+   * Returns the lease time to send in the next heartbeat, in ms. Lease time is the cluster's own clock, by which leases
+   * expire. While a new leader is not yet ready for requests, clients cannot renew their leases. So the clock is stopped
+   * during that time, and this method returns its last known value.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -288,9 +304,8 @@ export class ClusterTime {
   }
 
   /**
-   * Brings the cluster's lease clock (the clock by which leases expire) up to date. `nowMs` is the current monotonic time.
-   * Only a leader that serves requests advances the lease clock. In a new term, it continues from the last value that it
-   * knows.
+   * Updates the cluster's lease clock (the clock by which leases expire). `nowMs` is the current monotonic time. Only a
+   * leader that serves requests advances the lease clock. A new leader continues from the last lease time that it knows.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -331,8 +346,9 @@ export class ClusterTime {
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {
     const nowMs = this.#options.clock.monotonicMs();
-    // Update the lease clock before recording this reply. The clock must stand still while the leader has no quorum, and
-    // `#follow` detects such a period from the times of the last replies. Recording this reply first could hide the period.
+    // Update the lease clock before recording this reply. The clock must not count a period in which the leader had no
+    // quorum. `#follow` finds such a period from the time of each voter's last reply, and recording this reply overwrites
+    // one of those times.
     this.#follow(nowMs);
     if (term !== this.#heardTerm) {
       this.#voters.clear();
@@ -359,8 +375,9 @@ export class ClusterTime {
   }
 
   /**
-   * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock (by which leases expire), as the
-   * median over all voters. Until a quorum has reported its clocks, returns the current offset, `#offsetMs`.
+   * Returns the median, over all voters, of the voter's wall clock minus the cluster's lease clock, in ms. (The lease clock
+   * is the clock by which leases expire.) Until a quorum has reported its wall clocks, returns the current offset,
+   * `#offsetMs`.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

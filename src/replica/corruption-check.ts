@@ -18,7 +18,7 @@ import type { Configuration, Index, NodeId } from "../raft/types.ts";
 
 export interface CorruptionCheckOptions {
   readonly nodeId: NodeId;
-  /** The number of log entries between two comparisons of hashes. 0 turns the comparisons off. */
+  /** The nodes compare the hashes of their states once every this many log entries. 0 turns the comparisons off. */
   readonly everyEntries: number;
   readonly configuration: () => Configuration;
   readonly tell: (write: (body: ByteWriter) => void) => void;
@@ -26,8 +26,8 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * A node keeps the state hashes for this many log indexes, the newest ones. If the node lags further behind its peers, it
- * has nothing to compare with until it catches up.
+ * A node keeps state hashes for at most this many log indexes, and drops the lowest index first. If the node lags so far
+ * behind its peers that its own hashes are dropped, it compares nothing until it catches up.
  */
 const checkpointsMax = 64;
 

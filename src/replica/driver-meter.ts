@@ -15,8 +15,8 @@ export interface TimedWrite {
 }
 
 /**
- * The meter keeps the times of this many recent log writes. To measure commit latency, it needs the start time of each write
- * until that write commits. Usually only a few are uncommitted.
+ * The meter remembers the times of this many recent log writes. To measure commit latency, it must keep a write's start time
+ * until the write commits. Usually only a few writes are uncommitted at a time.
  */
 const timedWritesMax = 1024;
 
@@ -37,7 +37,10 @@ export class DriverMeter {
   appends = 0;
   /** The number of Raft messages that could not be sent, because the peer was not connected or the send queue was full. */
   failedSends = 0;
-  /** For how many ms committed entries have waited for the store while its worker thread made no progress. Normally 0. */
+  /**
+   * The time in ms for which committed entries have been waiting for a stalled store, one whose worker thread makes no
+   * progress. Normally 0.
+   */
   storeHeldUpMs = 0;
   readonly logSync = new Histogram();
   /** Commit latency on the leader: the time from the start of a log write until its entries are committed. */

@@ -27,7 +27,10 @@ export interface DriverOwner {
   send(message: Message): boolean;
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
-  /** Called when the reads of `readIndex(context)` may be answered, because the log is applied up to their read index. */
+  /**
+   * Called when the reads that were registered with `readIndex(context)` may be answered: the log is now applied up to their
+   * read index.
+   */
   readable(context: number): void;
   /** Called when Raft has switched to a new membership configuration, which may not be committed yet. */
   configured(): void;
@@ -61,8 +64,9 @@ export interface DriverOptions {
   readonly compaction: LogCompaction;
   readonly tickMs: number;
   /**
-   * The driver flushes the memtable after this many bytes of applied entries, even if it is not full. The log can be
-   * compacted only after a flush, and some commands never fill the memtable, such as deletes of missing keys.
+   * The driver flushes the memtable after it has applied this many bytes of entries, even if the memtable is not full. The
+   * Raft log can be compacted only after a flush. Some commands, such as deletes of missing keys, make the log grow but
+   * never fill the memtable.
    */
   readonly unsealedBytesMax: number;
 }
@@ -72,18 +76,17 @@ export interface DriverOptions {
  * time for this turn of the event loop (`applyTurnMs`).
  */
 const applySliceBytesMax = 128 * 1024;
-/**
- * The time budget for applying entries in one turn of the event loop, in ms. Keeps heartbeats and requests from starving.
- */
+/** The time limit for applying entries in one turn of the event loop, in ms. It leaves time for heartbeats and requests. */
 const applyTurnMs = 4;
 /**
- * About how many changed client sessions the driver saves to the store in one step, before a memtable flush. Small steps do
- * not block the event loop for long.
+ * Before a memtable flush, the driver saves the changed client sessions to the store. It saves about this many per step, so
+ * that it does not block the event loop for long.
  */
 const saveSliceSessions = 512;
 /**
- * The most bytes of log entries that the driver applies in one step while a memtable flush waits for the changed client
- * sessions to be saved. Each applied entry may change another session, so without this limit the saving might never finish.
+ * Before a memtable flush, the driver saves the changed client sessions. During that time, it applies at most this many
+ * bytes of log entries per step. Each applied entry may change another session, so without this limit the saving might never
+ * finish.
  */
 const savingSliceBytesMax = 16 * 1024;
 /**
@@ -146,22 +149,22 @@ export class Driver {
   /** The total size in bytes of the entries that were applied to the current memtable. */
   #unsealedBytes = 0;
   /**
-   * Bytes of entries that were applied since the last tick of the driver's timer. Used to limit the bytes per tick while the
-   * store signals backpressure.
+   * The size, in bytes, of the entries applied since the last tick. While the store signals backpressure, the driver uses
+   * this count to limit how much it applies per tick.
    */
   #pressedBytes = 0;
   /** Whether the driver has tried to apply entries since the last tick of its timer. */
   #hasDrained = false;
   /**
-   * These two fields detect a stalled store. `#hasWaited` is true if committed entries had to wait for the store since the
-   * last tick. `#workerSlices` is how many work steps the store's worker had finished at that tick. The store is stalled if
-   * entries had to wait and this number has not grown.
+   * These two fields detect a stalled store. `#hasWaited` is true if, since the last tick, committed entries had to wait for
+   * the store. `#workerSlices` is the number of work steps that the store's worker had finished at the last tick. The store
+   * is stalled if entries had to wait and the worker has finished no further step.
    */
   #hasWaited = false;
   #workerSlices = 0;
   /**
-   * `#writeRateTicks` counts the ticks since the driver last told the store whether the write load is low. `#writeRateIndex`
-   * was the applied index at that time.
+   * The ticks since the driver last reported the write rate to the store (`#reportWriteRate`). `#writeRateIndex` is the
+   * applied index at the time of that report.
    */
   #writeRateTicks = 0;
   #writeRateIndex = 0;
@@ -292,7 +295,10 @@ export class Driver {
     this.#raft.reportUnreachable(id);
   }
 
-  /** Schedules one run of the driver's work (`#drain`). It runs after all input of this turn of the event loop. */
+  /**
+   * Schedules one call of `#drain`, which does the driver's work. The call happens after all input of this event loop turn
+   * has been handled.
+   */
   schedule(): void {
     if (this.#isScheduled || this.#isStopped) return;
     this.#isScheduled = true;
@@ -483,8 +489,8 @@ export class Driver {
   }
 
   /**
-   * Applies committed entries for some milliseconds, and starts a memtable flush when one is due. Returns false when work
-   * is left for the next turn of the event loop.
+   * Applies committed entries for about `applyTurnMs` at most, and starts a memtable flush when one is due. Returns false if
+   * work remains for the next turn of the event loop.
    */
   #applyCommitted(): boolean {
     const { clock } = this.#options;
@@ -493,14 +499,14 @@ export class Driver {
     for (;;) {
       let isSaving = false;
       if (!this.#isInstalling && this.#isSealDue) {
-        // The memtable flush can start only after all changed client sessions are saved. But this loop goes on applying
-        // entries, and each entry may change one more session. So save two extra sessions per applied entry, to make sure
-        // that the saving catches up.
+        // A memtable flush can start only after all changed client sessions are written to the store. Meanwhile this loop
+        // keeps applying entries, and each entry may change one more session. So write two extra sessions for each entry
+        // just applied. The number of unwritten sessions then shrinks.
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // Compute how many bytes to apply only after `#sealStore`, which replaces a full memtable with an empty one. Before
-      // that, the limit could be 0.
+      // Compute `bytesMax` only after `#sealStore` has replaced a full memtable with an empty one. While the memtable is
+      // full, the number of bytes that may be applied could be 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);

@@ -11,14 +11,14 @@ import type { Driver } from "./driver.ts";
  */
 const usualCount = 256;
 /**
- * When expired leases and keys pile up, the leader aims to delete this many per ms. For example, if the last `expire`
- * command was proposed 10 ms ago, the next one may delete 800.
+ * The target number of expired leases and keys that the leader deletes per ms while it has a backlog of them. For example,
+ * if the last `expire` command was proposed 10 ms ago, the next one may delete 800.
  */
 const backlogCountPerMs = 80;
 /**
- * Controls how the leader speeds up when keys expire faster than it deletes them. The leader measures how much the delay
- * between expiry and deletion has grown. It ignores the first `delayStepMs` of growth. For each further `delayStepMs`, it
- * keeps one more `expire` command of maximum size in flight. The cost is that these commands slow down the clients' writes.
+ * Controls how the leader speeds up when keys expire faster than it deletes them. The delay between expiry and deletion then
+ * grows. Once it has grown by 2 * `delayStepMs`, the leader keeps one `expire` command of maximum size in flight. Each
+ * further `delayStepMs` adds one more such command. The cost is that these commands slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /**
@@ -47,8 +47,8 @@ export class Expiry {
   /** Whether the last `expire` command left expired leases or keys behind. */
   #hasBacklog = false;
   /**
-   * The smallest delay between a key's or lease's expiry and its deletion since the current backlog began, in ms. It is the
-   * baseline: the leader speeds up the deletion only when the delay grows well above it, because faster deletion slows down
+   * The shortest delay, in ms, between the expiry of a key or lease and its deletion, since the current backlog began. The
+   * leader speeds up the deletion only when the delay grows well above this value, because faster deletion slows down
    * clients.
    */
   #leastDelayMs = 0;
@@ -71,8 +71,8 @@ export class Expiry {
 
   /**
    * Proposes an `expire` command if a lease or key has expired. Call this after `ClusterTime.prepare`, and before proposing
-   * a client's command. `expire` then comes first in the log, so the client's command sees no expired lease or key. The
-   * exception is a backlog: one `expire` command removes only a limited number of them.
+   * a client's command. `expire` then comes first in the log, so the client's command normally sees no expired lease or key.
+   * It may still see some if very many have expired, because one `expire` command removes only a limited number.
    */
   proposeIfDue(): void {
     const { machine, time } = this.#options;

@@ -15,19 +15,19 @@ export interface FreshnessOptions {
   /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
   /**
-   * Returns the current time (monotonic clock, in ms), which is used as the arrival time of a heartbeat. Right after the
-   * process was suspended, returns the time of the last Raft tick instead. Otherwise a heartbeat that waited during the
-   * suspension would look new.
+   * Returns the time to record as a heartbeat's arrival time (monotonic clock, in ms). Normally this is the current time.
+   * Right after this process was suspended, it is the time of the last Raft tick. Otherwise an old heartbeat that arrived
+   * during the suspension would look new.
    */
   readonly workedAtMs: () => number;
 }
 
 /**
- * Estimates the age of this node's data, for stale reads. Example: a heartbeat with commit index 7 arrived 50 ms ago.
- * If this node has applied entry 7, its data is 50 ms old.
+ * Estimates the age of this node's data, for stale reads. Example: a heartbeat with commit index 7 arrived 50 ms ago. If
+ * this node has applied entry 7, its data is 50 ms old.
  *
- * The true age can be higher, by one election timeout plus the heartbeat's travel time. The reason: a leader that has
- * lost its quorum still sends heartbeats for one election timeout.
+ * The estimate can be too low, by one election timeout plus the heartbeat's travel time. The reason: a leader that has lost
+ * its quorum still sends heartbeats for one election timeout, although a new leader may already commit newer entries.
  */
 export class Freshness {
   readonly #options: FreshnessOptions;
@@ -36,8 +36,9 @@ export class Freshness {
   /** The last time at which this node's data was known to be up to date, in monotonic ms. */
   #freshAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The follower's next catch-up target, taken from a heartbeat. Once the follower has applied the log up to `commit`, its
-   * data counts as up to date as of `atMs`. `atMs` is when the heartbeat arrived, according to `workedAtMs`.
+   * The commit index that this follower has yet to reach, taken from a heartbeat. `atMs` is the arrival time of that
+   * heartbeat (from `workedAtMs`). Once the follower has applied the log up to `commit`, the age of its data is measured
+   * from `atMs`.
    */
   #next: { readonly commit: Index; readonly atMs: number } | undefined;
 
@@ -63,21 +64,23 @@ export class Freshness {
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
     // Skip heartbeats with `commit` 0, which a new leader sends. They do not show how far behind this node is.
-    // In other heartbeats, the leader caps `commit` at the index that this node has acknowledged, so a lagging node could
-    // seem up to date. Therefore also use `held`, the last committed index on the leader's disk.
+    // In other heartbeats, `commit` can be too low: the leader never sends more than the last index that this node has
+    // acknowledged. A lagging node would then seem up to date. So also use `held`, the highest committed index that is on
+    // the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // Once this node has applied the log up to `#next.commit`, its data counts as up to date at `#next.atMs`. Keep an
-    // existing `#next`. If each heartbeat raised that index, a node that is always a little behind would never reach it.
+    // Set the next catch-up target, unless one is still pending. Once this node has applied the log up to `commit`, its data
+    // counts as up to date as of `atMs`. If every heartbeat raised the target, a node that is always a little behind would
+    // never reach it.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }
 
   /**
-   * The time at which a quorum last replied to this leader, in monotonic ms. Replies that arrive while the process is
-   * suspended are read late, and so look newer than they are. Therefore, right after a suspension, the result is capped at
-   * the time of the last tick before the suspension (`workedAtMs`).
+   * The time at which a quorum last replied to this leader, in monotonic ms. Right after this process was suspended, the
+   * result is no later than the last tick before the suspension (`workedAtMs`). The reason: replies that arrive during a
+   * suspension are read late, so they look newer than they are.
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

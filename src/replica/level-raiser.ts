@@ -9,9 +9,11 @@ import { isJoint } from "./members/membership.ts";
 import { titleOf } from "./members/profile.ts";
 
 export interface ClusterLevelOptions {
-  /** As the leader, this server does not raise the cluster's feature level above this setting. */
+  /** The highest feature level to which this server, as the leader, may raise the cluster. */
   readonly levelMax: number;
-  /** The feature level that the cluster had when it was created. A server that joined the cluster later always passes 1. */
+  /**
+   * The feature level that the cluster had when it was created. On a server that joined the cluster later, this is always 1.
+   */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
   readonly machine: Pick<StateMachine, "level">;
@@ -32,7 +34,7 @@ export class ClusterLevel {
   readonly #options: ClusterLevelOptions;
   /** This node's last proposal to raise the feature level: the term of the proposal, and the new level. */
   #proposed = { term: 0, level: 1 };
-  /** The cluster's feature level at the last check, or at startup. The server logs a message only when the level changes. */
+  /** The cluster's feature level at the last check, or at startup. Used to log a message only when the level has changed. */
   #told: number;
 
   constructor(options: ClusterLevelOptions) {
@@ -41,8 +43,8 @@ export class ClusterLevel {
   }
 
   /**
-   * The feature level that the cluster will have when this leader's whole log is applied. It includes a higher level that
-   * this leader has only proposed so far. The value is valid only after the leader has applied all entries of earlier terms.
+   * The feature level that the cluster will have once this leader's whole log is applied, including a raise that is proposed
+   * but not applied yet. The value is valid only after the leader has applied all entries of earlier terms.
    */
   get inLog(): number {
     const { raft, machine } = this.#options;
@@ -73,7 +75,10 @@ export class ClusterLevel {
     return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
-  /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
+  /**
+   * Find the members that do not support the feature level `level`. If a member is not connected, use the highest supported
+   * level from its entry in the member list.
+   */
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
@@ -94,8 +99,9 @@ export class ClusterLevel {
     if (machine.level === this.#told) return;
     this.#told = machine.level;
     log(`The cluster has level ${machine.level} now: older servers cannot join it any more`);
-    // Flush the new feature level to the store, so that an older kvraft release sees it and refuses to start on this data
-    // folder. The cluster's initial level (`firstLevel`) needs no flush, because the first log entries already show it.
+    // Flush the store, so that the new feature level is on disk. An older kvraft release then sees the level, and refuses to
+    // start on this data folder. The cluster's initial level (`firstLevel`) needs no flush, because the first log entries
+    // already contain it.
     if (machine.level > firstLevel) driver.sealUpTo(driver.applied.index);
   }
 }

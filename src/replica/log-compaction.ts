@@ -20,7 +20,10 @@ export interface LogCompactionOptions {
   readonly isShortOfSpace?: () => boolean;
 }
 
-/** The node looks for obsolete Raft log files once in this many ticks. It then deletes one per tick until none is left. */
+/**
+ * The interval, in ticks, at which the node looks for obsolete Raft log files. If it finds some, it deletes one per tick
+ * until none is left.
+ */
 const lookEveryTicks = 20;
 
 /**

@@ -2,10 +2,11 @@ import { voters } from "../raft/quorum.ts";
 import type { Configuration, NodeId } from "../raft/types.ts";
 
 /**
- * Returns how many ms the voters' wall clocks are ahead of the cluster's lease clock, as the median over all voters.
+ * Returns the median of the voters' clock offsets. An offset is how many ms a voter's wall clock is ahead of the cluster's
+ * lease clock.
  *
- * `presentMs` is the offset that the cluster uses now. A voter whose clock is unknown counts with this offset. An even
- * number of voters gives two middle values, and the function returns the one nearer to `presentMs`.
+ * `presentMs` is the offset that the cluster uses now. It is also used for each voter whose offset is unknown. With an even
+ * number of voters, there are two middle values, and the function returns the one nearer to `presentMs`.
  */
 export function medianOffset(
   configuration: Configuration,

@@ -8,7 +8,7 @@ import type { Driver } from "./driver.ts";
 
 export interface QuotaOptions {
   readonly clock: Clock;
-  /** The server's limits. Read them at each use, because `quotaBytes` may change while the server runs. */
+  /** The server's limits. Do not cache the values, because `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: LevelDB;
   readonly persister: Pick<Persister, "bytes">;
@@ -19,8 +19,8 @@ export interface QuotaOptions {
 /** The minimum time between two attempts to free disk space, in ms. Each attempt may flush the memtable to a small file. */
 const freeEveryMs = 1_000;
 /**
- * The leader discards old revisions to free space only after disk usage has stayed over the quota for this many ms. A brief
- * spike, such as during a flush or merge, therefore costs no history.
+ * The leader discards old revisions to free space only after disk usage has stayed over the quota for this many ms. So a
+ * brief spike, such as during a flush or merge, does not make it discard any.
  */
 const staysExceededMs = 2_000;
 /** A node over its disk quota runs full compactions of its store, but spends at most this fraction of its time on them. */
@@ -43,16 +43,20 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The store's oldest revision at the time when this class last planned a compaction of the whole store. Another such
-   * compaction is useful only after the store has discarded more revisions.
+   * The value of `store.historyFloor` (the oldest readable revision) when this class last planned a compaction of the whole
+   * store. Another such compaction is useful only after that floor has risen.
    */
   #mergedFloor = 0;
   /**
-   * The log index up to which the store must flush before a planned full compaction starts. Undefined if none is planned.
-   * The compaction waits because the flush saves `historyFloor`, which tells it which old revisions it may drop.
+   * Set while a full compaction is planned: the log index up to which the store must flush before the compaction starts. The
+   * flush comes first because it saves `historyFloor`. The compaction needs that value to know which old revisions it may
+   * drop.
    */
   #mergeIndex: number | undefined;
-  /** The earliest time for the next full compaction (monotonic ms). Each compaction postpones it, to limit the disk load. */
+  /**
+   * The earliest time for the next full compaction (monotonic ms). Each compaction moves this time forward, so that the disk
+   * gets a pause between compactions.
+   */
   #restsUntilMs = 0;
 
   constructor(options: QuotaOptions) {
@@ -100,8 +104,8 @@ export class Quota {
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
-    // Flush the memtable. Old Raft log segments can be deleted only after the store has the changes of their entries on
-    // disk.
+    // Flush the memtable, so that old Raft log segments can be deleted. A segment is needed until the store has written the
+    // changes from all its entries to disk.
     if (persister.bytes > limits.segmentBytes) driver.sealUpTo(driver.applied.index);
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
@@ -121,8 +125,9 @@ export class Quota {
 }
 
 /**
- * Returns how many bytes of the disk quota the node tries to keep free, so that it need not refuse writes. If less is free,
- * the node compacts its Raft log early. The reserve is small, because with a shorter log more followers need a snapshot.
+ * Returns how many bytes of the disk quota the node tries to keep free. If less is free, the node compacts its Raft log
+ * early, to avoid having to refuse writes. The reserve is small because early compaction has a cost: with a shorter log,
+ * more followers need a snapshot.
  */
 function reserveBytesOf({ quotaBytes, memtableBytes, segmentBytes }: QuotaOptions["limits"]): number {
   return Math.min(quotaBytes / 4, 2 * (memtableBytes + segmentBytes));

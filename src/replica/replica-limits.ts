@@ -8,13 +8,14 @@ import { frameBodyBytesMax } from "../rpc/wire-limits.ts";
  */
 export const windowBytesMax = 4 * 1024 * 1024;
 /**
- * The largest command in bytes. The command must fit into a frame between peers, and its value must fit into a reply.
+ * The maximum size of a command, in bytes. A command must fit into one frame when it is sent to a peer. A value that it
+ * writes must fit into the reply to a later read.
  */
 export const commandBytesMax = frameBodyBytesMax - 4096;
 /**
- * The leader refuses a new session whose start time is more than this many ms in the future. The tolerance is needed because
- * the client only estimates the cluster's clock. While there is no leader, the cluster's clock stops, so the client's
- * estimate runs ahead.
+ * The leader refuses a new session whose start time is more than this many ms in the future. A start time slightly in the
+ * future is normal, because the client only estimates the cluster's clock. That clock stops while there is no leader, but
+ * the client's estimate keeps running.
  */
 export const bornAheadMsMax = 60_000;
 /**
@@ -29,7 +30,7 @@ export const snapshotPiecesAheadMax = 4;
 
 /** Returns the memtable's size limit while the store is still small. `bytesMax` is the setting `limits.memtableBytes`. */
 export function firstMemtableBytes(bytesMax: number): number {
-  // The limit is normally 8 MiB. If the operator has raised the setting above its default, they want fewer flushes, so use
-  // `bytesMax` from the start.
+  // The limit is normally 8 MiB. An operator who raises the setting above its default wants fewer flushes, so in that case
+  // use `bytesMax` even for a small store.
   return bytesMax > defaultLimits.memtableBytes ? bytesMax : 8 * 1024 * 1024;
 }

@@ -45,9 +45,9 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * The node also flushes a memtable that is not full, when the Raft log has grown by `unsealedMemtables * memtableBytes`
- * since the last flush. Log entries can be deleted only after a flush. Without this limit, commands that store nothing would
- * grow the log forever, because they never fill the memtable.
+ * When the Raft log has grown by this many times `memtableBytes` since the last flush, the node flushes the memtable even if
+ * it is not full. Log entries can be deleted only after a flush. Commands that store nothing never fill the memtable, so
+ * without this limit they could grow the log forever.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
@@ -58,22 +58,25 @@ const removedLingerMs = 500;
 /** The replica's interface to the incoming connections from its peers. */
 export interface AcceptedConnections extends AcceptedPeers {
   /**
-   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. This lets this node
-   * reach a peer whose address it does not know, which is needed in two cases:
+   * Sends a message over a connection that the peer has opened. Returns false if that is not possible. In two cases, this
+   * node must reach a peer without knowing its address:
    *
    * - The peer is a leader that is not in this node's list of members yet.
-   * - The peer has a new address. The cluster may need the peer's vote to commit that address.
+   * - The peer has moved to a new address. The cluster may need the peer's vote before it can commit the address change.
    */
   readonly sendBack: (message: Message, bootId: string) => boolean;
   /** Sends a message to every node that has dialled this node. */
   readonly tellBack: (method: number, write: (body: ByteWriter) => void) => void;
-  /** Returns the `host:port` at which a peer accepts connections from members. It comes from the peer's handshake. */
+  /**
+   * Returns the address (`host:port`) at which a peer accepts connections from other members. The peer's process `bootId`
+   * announced this address in its handshake.
+   */
   readonly addressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /** Returns the client address (`host:port`) that a peer's process announced when it dialled this node. */
   readonly clientAddressOf: (nodeId: NodeId, bootId: string) => string | undefined;
   /**
-   * Returns the highest feature level that the process `bootId` of a peer supports. The peer tells it when it connects to
-   * this node, so the result is undefined while there is no such connection.
+   * Returns the highest feature level that a peer's process supports. `bootId` identifies the process. The peer sends its
+   * level when it connects to this node, so the result is undefined while there is no such connection.
    */
   readonly levelOf: (nodeId: NodeId, bootId: string) => number | undefined;
 }
@@ -83,11 +86,12 @@ export interface ReplicaServices {
   /** Called after the state machine has applied the command in the log entry `id`. */
   applied(id: EntryId, result: Result): void;
   /**
-   * Called when the reads of `Driver.readIndex(context)` may be answered, because the log is applied up to their read index.
+   * Called when the reads that were started with `Driver.readIndex(context)` may be answered: this node has applied the log
+   * up to their read index.
    */
   readable(context: number): void;
   turnBegins(): void;
-  /** The driver has finished its work in this turn of the event loop. Replies may be sent now. */
+  /** Called when the driver has finished its work for this turn of the event loop. Replies may be sent now. */
   turnEnds(): void;
   lostLeadership(): void;
   /** Called after a configuration entry was applied or a snapshot was installed. `removed` lists the newly removed nodes. */
@@ -115,12 +119,12 @@ export interface ReplicaOptions {
 }
 
 /**
- * One member of a formed cluster. Requests of clients are not handled here. The constructor creates the parts, which
- * work together like this:
+ * One member of a formed cluster. Requests of clients are not handled here. The constructor creates the parts, which work
+ * together like this:
  *
- *     peers, listener --messages--> Replica.message --> boots (is the process admitted?) --> driver --> raft
+ *     peers, listener --messages--> Replica.message --> boots (is the sender's process accepted?) --> driver --> raft
  *     driver --> log (writes), machine and store (committed entries), peers (messages), services (results and reads)
- *     snapshotFetch --> store (another node's state) --> driver and machine, which go on from it
+ *     snapshotFetch --> store (another node's snapshot) --> driver and machine, which continue from that snapshot
  */
 export class Replica {
   readonly identity: Identity;
@@ -152,8 +156,8 @@ export class Replica {
     const { env, config, identity, folder } = options;
     this.#options = options;
     this.identity = identity;
-    // Opening the log writes to disk. So open the store first, for two reasons:
-    // - The store takes its own lock. No other process can then write here, even if the folder's lock file was deleted.
+    // Open the store before the Raft log. Opening the log writes to disk, and opening the store prepares for that:
+    // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
     this.store = LevelDB.open(env, folder.storeFolder, {
       ...stateRetention,
@@ -233,9 +237,9 @@ export class Replica {
    */
   message(from: NodeId, bootId: string, frame: Frame, side: "accepted" | "dialled"): void {
     if (frame.method === method.boots) return this.boots.heard(from, bootId, frame.reader());
-    // Accept a state hash only on a connection that this node has opened, because anyone can connect to this node and claim
-    // to be a member. Members compare these hashes to detect corruption, so a forged one could make this node mark its own
-    // data folder as corrupt.
+    // Members compare hashes of their state to detect corruption. A forged hash could make this node mark its own data
+    // folder as corrupt. Anyone can connect to this node and claim to be a member, so accept a hash only on a connection
+    // that this node has opened.
     if (frame.method === method.stateHash && side === "accepted")
       throw new DecodeError("a hash is believed only where this node has dialled");
     if (!this.boots.isAdmitted(from, bootId)) return;
@@ -387,8 +391,9 @@ export class Replica {
       send: (message) => {
         this.time.stamp(message);
         this.history.stamp(message);
-        // Before this node grants a vote to a peer or acknowledges its entries, it must save the peer's term to disk. If
-        // that write is pending, `#sendLater` sends the message afterwards, so report the message as sent.
+        // Before this node grants a vote to a peer or acknowledges its entries, it must save the peer's term to disk. If the
+        // term is not saved yet, `maySend` returns false, and passes the message to `#sendLater` after the disk write. The
+        // message is then only delayed, so return true.
         if (!this.boots.maySend(message, this.#sendLater)) return true;
         return this.#send(message);
       },
@@ -429,7 +434,8 @@ export class Replica {
   }
 
   /**
-   * Sends a Raft message that had to wait for a disk write. If a newer term has begun meanwhile, the receiver ignores it.
+   * Sends a Raft message that had to wait for a disk write. The message may be from an old term by now. That is harmless,
+   * because the receiver then ignores it.
    */
   readonly #sendLater = (message: Message): void => {
     this.#send(message);
@@ -545,8 +551,8 @@ export class Replica {
   }
 
   /**
-   * Fetches the snapshot that the leader `from` has offered. If that leader is missing from this node's outdated list of
-   * members, first dials the address that the leader announced in its handshake.
+   * Fetches the snapshot that the leader `from` has offered. This node's list of members may be so old that it lacks that
+   * leader. In that case, this method first connects to the address that the leader announced in its handshake.
    */
   #snapshotOffered(from: NodeId): void {
     if (!this.members.isMember(from)) {

@@ -56,9 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * If a new leader offers a snapshot while this node downloads another one, the download may be slow but still working. So
- * this node aborts it only after the pending request has waited this many times as long as the slowest earlier request. This
- * extra time is not allowed if the last request has failed.
+ * Decides when a snapshot download is aborted because a new leader offers another snapshot. The current sender may only be
+ * slow. So its pending request may take this many times as long as the slowest earlier request. This extra time does not
+ * apply if the last request has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */
@@ -146,7 +146,9 @@ class Transfer {
   #askedAtMs: number | undefined;
   /** The longest time that this node has waited for one reply from the snapshot's sender, in ms. */
   #slowestMs = 0;
-  /** Resolves the pending request to the snapshot's sender with `result`, without waiting for the reply. */
+  /**
+   * Stops waiting for the reply to the current request for the snapshot. The request then resolves with `result` instead.
+   */
   #giveUp: (result: CallResult) => void = () => {};
   /** Whether the last request got no answer, for example because the connection was lost. */
   #isGone = false;
@@ -174,8 +176,9 @@ class Transfer {
     const { clock, silentMs } = this.#options;
     if (from === this.#from || this.#isReplaced || this.#askedAtMs === undefined) return;
     const waitedMs = clock.monotonicMs() - this.#askedAtMs;
-    // Compute how long the current sender may stay silent. It may only be slow, so allow `slowPieces` times the duration of
-    // its slowest answer, and at least `silentMs`. If the last request to it has failed (`#isGone`), allow only `silentMs`.
+    // Compute how long to wait for the current sender. It may be slow rather than dead, so wait `slowPieces` times as long
+    // as its slowest answer took, and at least `silentMs`. If the last request to it has failed (`#isGone`), wait only
+    // `silentMs`.
     const patienceMs = this.#isGone ? silentMs : Math.max(silentMs, slowPieces * this.#slowestMs);
     if (waitedMs < patienceMs) return;
     this.#isReplaced = true;

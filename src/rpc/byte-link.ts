@@ -40,10 +40,10 @@ export const endedByPeer: Closing = { cause: "ended", text: "the other side has 
  */
 export interface LinkOwner {
   /**
-   * Called with received bytes, which the implementation may keep. A message may span several calls.
+   * Called with received bytes. The implementation may keep them without copying. One message may arrive over several calls.
    *
-   * Returns the bytes that it has not processed; they are passed in again in a later turn of the event loop. The result
-   * must be empty unless `ByteLink.mayReadOn` has returned false.
+   * Returns the bytes that it has not processed. They are passed in again in a later turn of the event loop. It may leave
+   * bytes unprocessed only after `ByteLink.mayReadOn` has returned false.
    */
   read(bytes: Bytes): Bytes;
   /** The bytes of memory that the owner uses for a message that has only partly arrived. */
@@ -55,8 +55,8 @@ export interface LinkOwner {
   /** Called when the socket's send buffer was full and has room again. */
   drained?(): void;
   /**
-   * Called when the peer has finished sending (EOF). If the EOF cut a message short, the owner must call `terminate`.
-   * Otherwise the link closes by itself (see `ByteLink.ended`).
+   * Called when the peer has finished sending (EOF). If the EOF came in the middle of a message, the owner must call
+   * `terminate`. After an EOF between two messages, the link closes by itself (see `ByteLink.ended`).
    */
   ended?(): void;
   /** The connection is closed. This is the last call, and it comes exactly once. */
@@ -139,7 +139,7 @@ export class ByteLink implements SocketHandler {
   /** Limits how much input the connection reads per turn of the event loop. If undefined, there is no limit. */
   #turns: ReadTurns | undefined = undefined;
   /**
-   * The unprocessed rest of a received chunk, after `LinkOwner.read` has stopped in the middle of it. These bytes were
+   * The unprocessed part of a received chunk, if `LinkOwner.read` has stopped in the middle of the chunk. These bytes were
    * already counted against the read limit (`#turns`).
    */
   #rest: Bytes = emptyBytes;
@@ -227,8 +227,8 @@ export class ByteLink implements SocketHandler {
   end(isAnswer: boolean): void {
     assert(this.#messageStart >= 0, "a message ends after it began");
     this.#messageStart = -1;
-    // Add the new message to the memory total that several connections share. Normally `flush` updates that total, but
-    // `flush` does nothing while the socket is full.
+    // Count the new message against the memory budget that several connections share. Normally `flush` does this, but
+    // `flush` does nothing while the socket's send buffer is full.
     if (this.#isBlocked) this.#count();
     if (isAnswer && this.#openRequests > 0) {
       this.#openRequests--;
@@ -364,7 +364,8 @@ export class ByteLink implements SocketHandler {
   data(bytes: Bytes): void {
     if (this.traffic !== undefined) this.traffic.receivedBytes += bytes.length;
     if (this.#options.side === "accepted") this.#hasHeard = true;
-    // While closing, discard input. Input left unread in the socket would cause a TCP reset, which loses queued output.
+    // While closing, keep reading input, but discard it. If input stayed unread in the socket, the close would cause a TCP
+    // reset, and the queued output would be lost.
     if (this.#state !== "open") return;
     if (this.#turns === undefined) return this.#read(bytes);
     const mayRead = !this.isInputWaiting && !this.#isOccupied && !this.#turns.hasWaiting;
@@ -386,8 +387,8 @@ export class ByteLink implements SocketHandler {
       this.#read(bytes);
     }
     if (this.#state === "gone" || this.isInputWaiting) return;
-    // Read from the socket again, even if the connection is closing. If a socket closes with unread input, TCP resets
-    // the connection, and the output that is still queued is lost.
+    // Resume reading from the socket, even if the connection is closing. Otherwise the socket could close with unread input.
+    // TCP would then reset the connection, and the queued output would be lost.
     if (this.#isPaused) this.#socket.resume?.();
     this.#isPaused = false;
     if (this.#isPeerEnded) this.ended();
@@ -416,8 +417,8 @@ export class ByteLink implements SocketHandler {
       this.#socket.pause?.();
     }
     if (this.#isQueued) return;
-    // If the connection has too many unanswered requests or unsent replies, stop reading until some replies are sent. But a
-    // closing connection must keep reading: it sends no new replies, so it might wait forever.
+    // If the connection has too many unanswered requests or unsent replies, stop reading until some replies are sent. Do not
+    // stop on a connection that is closing: it sends no new replies, so reading might never resume.
     this.#isHeldBack = this.isOpen && this.#isOccupied;
     if (this.#isHeldBack) return;
     this.#isQueued = true;

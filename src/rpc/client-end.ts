@@ -69,12 +69,12 @@ export interface ClientEndOptions {
 export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
 
 /**
- * A client's connection to one address. It replaces lost connections by itself. Each call gets a result: the reply, or the
- * reason why there is none. All calls of one turn of the event loop are sent in one write.
+ * A client's connection to one address. It reconnects automatically. Each call gets a result: the reply, or the reason why
+ * there is none. All calls of one turn of the event loop are sent in one write.
  *
- * The ClientEnd checks the connection with pings while a call waits, or always with `keepConnected`. If the pings get no
- * answer, the connection is "silent". The ClientEnd then dials a second connection, and keeps the one that answers first.
- * Meanwhile, new calls wait for the dial.
+ * The ClientEnd pings the server while a call waits for its reply. With `keepConnected`, it pings all the time. If the pings
+ * get no answer, the connection is called "silent". The ClientEnd then dials a second connection, and keeps whichever of the
+ * two answers first. New calls wait until then.
  */
 export class ClientEnd {
   readonly address: Address;
@@ -153,8 +153,8 @@ export class ClientEnd {
   }
 
   /**
-   * True if this `ClientEnd` has never connected, and its last attempt found the port closed. A failed check of TLS or of
-   * the cluster key also counts as a closed port.
+   * True if this `ClientEnd` has never connected, and its last attempt failed because nothing listens on the port, or
+   * because the check of TLS or of the cluster key failed.
    */
   get isPortClosed(): boolean {
     return this.#isPortClosed && this.#reply === undefined;
@@ -205,8 +205,9 @@ export class ClientEnd {
   }
 
   /**
-   * Estimates the cluster's clock, by which leases expire, in ms. The server sent the clock's value in the handshake, and
-   * this getter adds the time since then. Returns 0 if there is no connection, or if the server sent no value.
+   * The estimated current time of the lease clock (the cluster's clock by which leases expire), in ms. It is the time that
+   * the server sent in the handshake, plus the time that has passed since. Returns 0 if there is no connection, or if the
+   * server sent no time.
    */
   get serverTimeMs(): number {
     if (this.#connection === undefined || this.#reply === undefined || this.#reply.timeMs === 0) return 0;
@@ -503,8 +504,8 @@ export class ClientEnd {
   }
 
   /**
-   * Redials without a pause after a lost connection. This also detects quickly that the server's process has exited: if the
-   * port is now closed, it probably has.
+   * Redials immediately after a lost connection. This is also a quick test of whether the server's process has exited: if
+   * its port is now closed, the process has probably exited.
    */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;
@@ -515,7 +516,7 @@ export class ClientEnd {
   #dialLater(): void {
     if (this.#closed !== undefined || this.#attempt !== undefined) return;
     const chance = this.#options.keepConnected?.chance;
-    // `chance` is undefined if the option `keepConnected` is off. In that case, redial only if calls are waiting on a
+    // Without the option `keepConnected` (`chance` is then undefined), redial in only one case: calls are waiting on a
     // connection that is still open but no longer answers.
     if (chance === undefined && (this.#connection === undefined || this.#calls.size === 0)) return;
     const ms = chance?.int(Math.ceil(this.#backOffMs / 2), this.#backOffMs) ?? this.#backOffMs;

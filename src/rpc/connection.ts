@@ -69,8 +69,9 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** How many frames have arrived. */
   #frameCount = 0;
   /**
-   * The counts at the last call of `checkProgress`, which uses them to detect a peer that sends too slowly. `frames` counts
-   * the complete frames. `bytes` counts the received bytes of the incomplete frame.
+   * The state of the input at the last call of `checkProgress`, which compares it with the current state to detect a peer
+   * that sends too slowly. `frames` is the number of complete frames received. `bytes` is how much of the next frame had
+   * arrived.
    */
   #checked = { bytes: 0, frames: 0 };
 
@@ -173,8 +174,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   /** Sends the queued output and closes the connection gracefully. See `ByteLink.close`. */
   close(text: string, cause: "closed" | "refused" = "closed"): void {
     if (!this.isOpen) return;
-    // A server keeps a half-closed connection open until it has answered all requests. The `goodbye` frame tells the server
-    // that nobody will read those answers.
+    // Send a `goodbye` frame, which tells the server that this side will read no more answers. Without it, the server would
+    // keep the half-closed connection open until it has answered all requests.
     if (this.link.side === "dialled" && this.#isEstablished) this.#append(frameKind.goodbye, 0);
     this.link.close({ cause, text });
   }
@@ -228,16 +229,17 @@ export class Connection<Context = unknown> implements LinkOwner {
       this.#timedPing = undefined;
     }
     this.link.heard();
-    // A silent peer counts as alive again only when it answers the latest ping. It may have sent an older pong before it
-    // went silent.
+    // A peer that is marked as silent counts as alive again only when it answers the latest ping. A pong for an older ping
+    // proves nothing: the peer may have sent it before it went silent.
     if (!this.#isSilent || number !== this.#pingNumber) return;
     this.#isSilent = false;
     this.owner.answersAgain?.(this);
   }
 
   /**
-   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, its pings cannot pass that
-   * frame. Without extra pongs, the peer might hear nothing and conclude that this side is dead.
+   * Whether to send a pong although no ping has arrived. While the peer sends a large frame, its pings are queued behind
+   * that frame, so this side cannot answer them. Without extra pongs, the peer might hear nothing and conclude that this
+   * side is dead.
    */
   #isPongDue(arrivingBytes: number): boolean {
     if (!this.#isEstablished || arrivingBytes < unaskedPongBytesMin) return false;
@@ -305,8 +307,8 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 
   /**
-   * Handles the complete frames received so far. Stops early if the connection has to wait, for example to let others read.
-   * Returns false if handling a frame has closed the connection.
+   * Handles the complete frames received so far. Stops early if `link.mayReadOn` returns false, for example because it is
+   * another connection's turn to read. Returns false if handling a frame has closed the connection.
    */
   #readFrames(): boolean {
     let untilCheck = framesPerCheck;
@@ -365,5 +367,5 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** Each time a connection has handled this many frames, it checks whether it may continue in this turn of the event loop. */
+/** After every this many frames, a connection checks whether it may keep reading input in this turn of the event loop. */
 const framesPerCheck = 16;

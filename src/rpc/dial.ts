@@ -68,8 +68,9 @@ class Dial<Context> implements ConnectionOwner<Context> {
   readonly #address: Address;
   readonly #timer: Timer;
   /**
-   * The TCP connection attempts in progress. A new attempt starts while the earlier ones still wait, because the kernel
-   * resends a lost SYN only after 1, 3 and 7 s, and the network may recover much sooner.
+   * The TCP connection attempts in progress. A new attempt is started even while earlier ones are still pending. Relying on
+   * the first attempt would be slow: the kernel resends a lost SYN only after 1, 3 and 7 s, and the network may recover much
+   * sooner.
    */
   readonly #attempts: { cancel(): void }[] = [];
   #nextAttempt: Timer | undefined;

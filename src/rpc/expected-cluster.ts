@@ -17,8 +17,8 @@ export class ExpectedCluster {
   }
 
   /**
-   * Returns whether the client may use a server that reports `clusterId`. If the client expects no id yet, it expects this
-   * id from now on. A server without a cluster (`noId`) is always allowed, because it has no data.
+   * Returns whether the client may use a server that reports `clusterId`. If the client does not know its cluster's id yet,
+   * it adopts `clusterId`. A server without a cluster (`noId`) is always allowed, because it has no data.
    */
   admits(clusterId: string): boolean {
     if (this.#clusterId === noId) this.#clusterId = clusterId;

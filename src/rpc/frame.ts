@@ -59,7 +59,10 @@ export class Frame {
     return this.source.subarray(this.offset, this.limit);
   }
 
-  /** Returns a reader for the body. A frame handler need not catch DecodeError: the connection catches it and closes. */
+  /**
+   * Returns a reader for the body. A frame handler need not catch the reader's DecodeError: the connection catches the
+   * error, and then closes itself.
+   */
   reader(): ByteReader {
     return new ByteReader(this.source, this.offset, this.limit);
   }
@@ -83,7 +86,10 @@ export function endFrame(output: ByteWriter, start: number): void {
   output.setU32(start + 4, crc32Between(output.memory, start + 8, output.length, crcSeed(length)));
 }
 
-/** The bytes "HTTP" as a little-endian u32. A frame that seems to have this length is really an HTTP response. */
+/**
+ * The bytes "HTTP" as a little-endian u32. If the length field of a frame has this value, the other side has sent an HTTP
+ * response instead of a frame.
+ */
 const httpAnswerStart = 0x50545448;
 
 /**
@@ -260,9 +266,9 @@ const noBytes: Bytes = new Uint8Array(0);
 const growth = 4;
 
 /**
- * Returns the buffer size for a frame of `total` bytes, of which `arrived` bytes have been received. The buffer grows
- * through the sizes ..., `total / 16`, `total / 4`, `total`. Each step copies the old buffer, so all steps together copy at
- * most a third of the frame.
+ * Returns the buffer size for a frame of `total` bytes, of which `arrived` bytes have been received. As more bytes arrive,
+ * the size grows by a factor of 4 and ends exactly at `total`: ..., `total / 16`, `total / 4`, `total`. Each growth copies
+ * the old buffer, and these copies add up to at most a third of `total`.
  */
 function capacityFor(arrived: number, total: number): number {
   let capacity = total;

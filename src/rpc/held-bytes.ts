@@ -13,7 +13,7 @@ export interface Holder {
  * connections could reach theirs at once.
  */
 export class HeldBytes {
-  /** Error messages use this name for the group of connections, for example "clients". */
+  /** The name that error messages use for this group of connections, for example "clients". */
   readonly #name: string;
   readonly #bytesMax: number;
   readonly #collect: () => void;
@@ -77,7 +77,7 @@ export class HeldBytes {
 }
 
 /**
- * `HeldBytes` triggers a garbage collection each time the connections have freed `freedBytesMax` bytes. That sum counts only
- * large buffers: a connection must free at least this many bytes at once.
+ * `HeldBytes` sums up the memory that connections free, and triggers a garbage collection each time the sum reaches
+ * `freedBytesMax`. Freeing fewer than this many bytes at once does not add to the sum.
  */
 const countedBytesMin = 4096;

@@ -51,9 +51,10 @@ export type HelloRole = "peer" | "client";
  *
  * - `bulk`: large messages between peers.
  * - `control`: urgent messages between peers, which must not wait behind large ones.
- * - `form`: forms a cluster, or asks which node is at an address. It is accepted with any cluster id.
+ * - `form`: forms a cluster, or asks which node is at an address. The server accepts it with any cluster id.
  * - `join`: carries only the request to join a cluster.
- * - `locate`: asks any port of a server for its peer address. The server always refuses, with that address in `leader`.
+ * - `locate`: asks a server, on any of its ports, at which address it accepts peers. The server always refuses the
+ *   connection, and puts that address into the field `leader` of the refusal.
  */
 export type HelloPurpose = "control" | "bulk" | "client" | "form" | "join" | "locate";
 
@@ -100,15 +101,17 @@ export interface Hello {
    */
   readonly level?: number;
   /**
-   * Says which start of the sender's process this is, and which term and last log index the process found on disk. The
-   * receiver uses this to detect an outdated data folder. Undefined for clients, and before the cluster is formed.
+   * Identifies this start of the sender's process, and gives the term and last log index that the process found on disk when
+   * it started. The receiver uses them to detect that the sender runs on an outdated data folder. Undefined for clients, and
+   * before the cluster is formed.
    */
   readonly start?: ProcessStart;
   /** Random bytes that start the cluster key authentication (key-proof.ts). Absent if the sender has no cluster key. */
   readonly nonce?: Bytes;
   /**
-   * The `host:port` that the sender dialled. Present only together with `nonce`. The server checks that this is its own
-   * address. Otherwise an attacker whom the sender has dialled could relay the handshake to a real server.
+   * The `host:port` that the sender dialled. Present only together with `nonce`. The receiving server checks that this is
+   * its own address. This prevents a relay attack: if the sender dials an attacker, the attacker cannot pass the handshake
+   * on to a real server.
    */
   readonly to?: string;
 }
@@ -171,8 +174,9 @@ export interface HelloReply {
    */
   readonly servers: string;
   /**
-   * Identifies this start of the server's process, with the term and last log index that the process found on disk. Other
-   * members use it to detect a copied or rolled-back data folder. Undefined before the cluster is formed.
+   * Identifies this start of the server's process. Also holds the term and the last log index that the process found on disk
+   * when it started. Other members use this information to detect a copied or rolled-back data folder. Undefined before the
+   * cluster is formed.
    */
   readonly start?: ProcessStart;
 }

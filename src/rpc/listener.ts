@@ -128,7 +128,10 @@ export class Listener<Context = unknown> {
   readonly #clientTurns: ReadTurns | undefined;
   readonly #peerTurns: ReadTurns | undefined;
   #sweep: Timer | undefined;
-  /** How many garbage collections are still to run. The listener runs a few after connections have freed much memory. */
+  /**
+   * The number of garbage collections that the listener still has to trigger. After connections have freed a lot of memory,
+   * it triggers a few collections, with a pause before each.
+   */
   #collections = 0;
   #collection: Timer | undefined = undefined;
   /**
@@ -292,8 +295,9 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Tells a joining server the peer address of this node, which may differ from its client address.
-   * Sends the address in the reply's `leader` field, and closes the connection. An empty address means "use this port".
+   * Answers a joining server that asks for this node's peer address, which may differ from its client address. Puts the
+   * address into the reply's `leader` field, and closes the connection. An empty address tells the server to use the address
+   * that it has just dialled.
    */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;

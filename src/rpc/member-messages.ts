@@ -55,7 +55,10 @@ import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 /** Identifies a member in a membership change. */
 export interface NamedMember {
   readonly nodeId: string;
-  /** A safety check: the leader refuses the request if the member has another `host:port`. Pass "" to skip the check. */
+  /**
+   * The `host:port` that the caller expects the member to have. As a safety check, the leader refuses the request if the
+   * member's address is different. Pass "" to skip the check.
+   */
   readonly address: string;
 }
 

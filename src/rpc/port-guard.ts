@@ -15,9 +15,9 @@ export interface PortSecurity {
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
-   * This server's `host:port` for peers. A peer with a cluster key says in its handshake which address it has dialled, and
-   * that must be this address. The check prevents a relay attack: a peer dials the attacker, who forwards the handshake to
-   * this server and so poses as that peer.
+   * This server's `host:port` for peers. With a cluster key, a peer's handshake names the address that the peer has dialled,
+   * and this server requires it to equal `address`. This prevents a relay attack: if the peer dials an attacker, the
+   * attacker cannot pose as that peer by forwarding the handshake to this server.
    */
   readonly address?: string;
 }

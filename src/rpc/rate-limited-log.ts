@@ -13,8 +13,9 @@ export class RateLimitedLog {
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
   /**
-   * Counts the suppressed lines for a later summary. The key is the `reason` given to `tell`. `line` is the latest line, and
-   * `more` counts the earlier ones. After `rateLimitedLinesMax` different reasons, all new reasons share the key "".
+   * The suppressed lines, by the `reason` given to `tell`, kept for a later summary. `line` is the latest suppressed line,
+   * and `more` counts the earlier ones. Once `rateLimitedLinesMax` different reasons have been logged in a period, all
+   * further reasons share the key "".
    */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 
@@ -38,8 +39,8 @@ export class RateLimitedLog {
   }
 
   /**
-   * Suppresses `line`. Later, `check` logs the last suppressed line for each `reason`, with the number of the others. Each
-   * distinct `reason` takes memory until then, so use only a few.
+   * Suppresses `line` for now. Later, `check` logs one line for each `reason`: the last suppressed line, followed by "(and N
+   * more)" if there were others. Each distinct `reason` takes memory until then, so use only a few.
    */
   leaveOut(line: string, reason: string): void {
     this.#leftOut.set(reason, { line, more: (this.#leftOut.get(reason)?.more ?? -1) + 1 });

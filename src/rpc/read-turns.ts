@@ -11,7 +11,7 @@ export interface Reader {
 }
 
 export interface ReadTurnOptions {
-  /** How long input may be read in one turn of the event loop, in ms. */
+  /** The maximum time to spend on reading input in one turn of the event loop, in ms. */
   readonly ms: number;
   /** How many bytes of input may be read in one turn of the event loop. */
   readonly bytesMax: number;
@@ -94,7 +94,7 @@ export class ReadTurns {
   readonly #end = (): void => {
     this.#hasBegun = false;
     this.#untilCheck = 0;
-    // Round robin: a connection with input left over goes to the back of the queue.
+    // Let the waiting connections read, round-robin. If one cannot finish its input, it goes to the back of the queue.
     while (this.hasWaiting && this.hasTimeLeft()) this.#queue.shift().readMore();
     if (this.hasWaiting && !this.#hasBegun) this.#begin();
   };

@@ -41,8 +41,8 @@ export interface Refusal {
   readonly leader: string;
   readonly text: string;
   /**
-   * Only with ErrSessionEnded: the cluster's lease clock, in ms. This clock runs only while a leader works. The client uses
-   * the value as the start time of its next session.
+   * The time on the cluster's lease clock, in ms. That clock runs only while there is a working leader. Set only with
+   * ErrSessionEnded: the client uses the value as the start time of its next session.
    */
   readonly timeMs?: number;
   /** Only in the refusal ErrCompacted: the oldest revision that can still be read. */

@@ -63,8 +63,8 @@ export function decodeRequestHead(reader: ByteReader): RequestHead {
   const options = reader.u8();
   if ((options & ~knownOptions) !== 0) throw new DecodeError(`a request has the unknown options ${options}`);
   const principal = reader.varint();
-  // Read the optional field `userGeneration`: a tag, the length 4, and a u32. If present, it is the first optional field,
-  // because the fields are sorted by tag and it has the lowest tag.
+  // Read the optional field `userGeneration`: a tag, the length 4, and a u32. Only the first optional field needs to be
+  // checked, because the fields are sorted by tag, and `userGeneration` has the lowest tag.
   const hasGeneration = end - reader.offset >= 6 && reader.u8() === generationTag && reader.u8() === 4;
   const userGeneration = hasGeneration ? reader.u32() : 0;
   if (reader.offset > end) throw new DecodeError("a request's head is longer than it says");

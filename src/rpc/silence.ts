@@ -1,9 +1,10 @@
 import type { Clock } from "../env/clock.ts";
 
 /**
- * Detects an unresponsive peer, by counting the consecutive periodic checks that found no sign of life from it.
+ * Detects an unresponsive peer. The peer is checked periodically, and this class counts how many checks in a row found no
+ * sign of life.
  *
- * It counts checks instead of measuring time, and ignores a check that is very late. Otherwise a pause of this process
+ * It counts checks instead of measuring time, and ignores a check that runs very late. Otherwise a pause of this process
  * would make healthy peers look unresponsive.
  */
 export class Silence {
@@ -20,8 +21,9 @@ export class Silence {
   }
 
   /**
-   * Call this periodically. `hasHeard` is true if the peer has shown a sign of life since the last call. Returns the number
-   * of calls in a row without such a sign. A very late call does not count: this process itself was probably paused.
+   * Call this periodically. Pass true if the peer has shown a sign of life since the last call. Returns the number of
+   * consecutive calls without a sign of life. A call that comes very late is not counted, because then this process was
+   * probably paused, not the peer.
    */
   check(hasHeard: boolean): number {
     const nowMs = this.#clock.monotonicMs();

@@ -6,25 +6,25 @@
  *                                                          level, [historyFloor] (all varints)
  *     ReadSnapshot   = head, token varint, number varint  answer: isLast u8, rows bytes, [rowCount varint, crc u32]
  *
- * A snapshot is the state after the log entry (index, term). It does not change while it is read. With `fresh` the node
- * first waits until the snapshot has everything that the node had applied when the request came. Otherwise the snapshot
- * is the state that is on the disk already. `bytes` is the approximate size. `token` identifies the snapshot in
+ * A snapshot is the state after the log entry (index, term). It does not change while it is read. By default, the node sends
+ * the state that is already on its disk. With the flag `fresh`, it first waits until that state includes every entry that it
+ * had applied when the request arrived. `bytes` is the snapshot's approximate size. `token` identifies the snapshot in
  * ReadSnapshot. See `SnapshotHead` for `level` and `historyFloor`.
  *
  * Pieces are read in order, from number 0 on. The most recently read piece may be requested again, in case its answer was
- * lost. `rows` has the format of the store (leveldb/FORMAT.md): the sorted keys of the whole replicated state.
- * Only the last piece has `rowCount` and `crc`: the number of rows, and the CRC-32 over the rows of all pieces in their
- * order.
+ * lost. Together, the pieces hold the whole replicated state, sorted by key. `rows` has the format of the store
+ * (leveldb/FORMAT.md). Only the last piece has `rowCount` and `crc`: the total number of rows, and the CRC-32 over the rows
+ * of all pieces in order.
  *
- * The node closes a snapshot that is not read for a while. The next read gets ErrSnapshot, and the reader has to open
- * another.
+ * The node closes a snapshot that is not read for a while. The next read gets ErrSnapshot, and the reader has to open a new
+ * snapshot.
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
 /**
- * The largest index, term or revision that a snapshot may have. JavaScript integers are exact only up to 2^53. Half of that
- * leaves room for these counters to grow after the snapshot is installed.
+ * The largest index, term or revision that a snapshot may have. JavaScript integers are exact only up to 2^53. The limit is
+ * half of that, so that these counters can still grow after the snapshot is installed.
  */
 const placeMax = 2 ** 52;
 /** The version of the wire format of snapshots. */

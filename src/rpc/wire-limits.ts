@@ -102,9 +102,9 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * After connections have released many buffers, the server runs the garbage collector `collections` times, and waits
- * `collectAfterMs` before each time. It waits because the buffers may still be referenced at first. One collection takes
- * about 1 ms.
+ * After connections have released many buffers, the server runs the garbage collector. `collections` is the number of runs.
+ * `collectAfterMs` is the pause before each run, because the buffers may still be referenced right after their release. One
+ * run takes about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;
@@ -147,19 +147,22 @@ export const attemptsMax = 4;
 /** The initial backoff before redialling an unreachable peer. It doubles with each failure, up to `backOffMaxMs`. */
 export const backOffMinMs = 20;
 /**
- * The longest pause between two attempts to connect to a peer, in ms. When a connection breaks, the first attempt has no
- * pause. To avoid a tight loop, a node skips the pause at most once per `backOffMaxMs`.
+ * The maximum backoff between two attempts to connect to a peer, in ms. After a connection breaks, the node normally
+ * reconnects at once, without a backoff. To avoid a tight loop, it does so at most once per `backOffMaxMs`.
  */
 export const backOffMaxMs = 1000;
 
 /**
- * Once a connection has lasted this many ms, the pause before a reconnect is reset to `backOffMinMs`. Keep this value below
- * the election timeout. Otherwise, on an unstable network, the pause could grow so long that followers miss the leader's
- * heartbeats and start an election.
+ * If a connection has lasted at least this many ms, the reconnect backoff is reset to `backOffMinMs`. Keep this value below
+ * the election timeout. Otherwise, on a network where connections break often, the backoff could keep growing until
+ * followers miss the leader's heartbeats and start an election.
  */
 export const stableMs = 100;
 
-/** At most this many calls of one ClientEnd may wait for a connection or for a reply. A call takes a few hundred bytes. */
+/**
+ * At most this many calls of one ClientEnd may wait for a connection or for a reply. Each waiting call uses a few hundred
+ * bytes of memory.
+ */
 export const pendingCallsMax = 16_384;
 
 /** The minimum interval between two checks for timed-out calls. A call may therefore time out this many ms late. */
@@ -168,8 +171,9 @@ export const deadlineGrainMs = 5;
 // ---- Ping intervals for detecting an unresponsive peer ----
 
 /**
- * The side that opened a connection checks it at this interval. If no reply has arrived since the last check, it sends a
- * ping. After `silentChecks` such checks in a row (400 ms after the first ping), it opens a new connection.
+ * The interval, in ms, at which the side that opened a connection checks whether it is alive. If no reply has arrived since
+ * the last check, that side sends a ping. After `silentChecks` checks in a row without a reply (400 ms after the first
+ * ping), it opens a new connection.
  */
 export const checkEveryMs = 200;
 export const silentChecks = 3;
@@ -182,9 +186,10 @@ export const keepAliveEveryMs = 15_000;
 export const keepAliveMissesMax = 5;
 
 /**
- * Once `unaskedPongBytesMin` bytes of an unfinished frame have arrived, the receiver sends pongs without a ping, at most one
- * per `unaskedPongEveryMs`. The sender's pings wait behind the large frame. So without these pongs, the sender would think
- * that the receiver is dead.
+ * While a large frame arrives, the receiver sends pongs without waiting for a ping. The sender's pings are queued behind the
+ * frame, so without these pongs the sender would think that the receiver is dead.
+ *
+ * The pongs start when `unaskedPongBytesMin` bytes of the frame have arrived. At most one is sent per `unaskedPongEveryMs`.
  */
 export const unaskedPongBytesMin = 16 * 1024;
 export const unaskedPongEveryMs = 200;

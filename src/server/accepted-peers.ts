@@ -28,8 +28,8 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Registers a connection that a peer has opened, after its handshake. This server also sends on such connections. For each
-   * peer process (`bootId`) and `purpose` (control or bulk), it uses the newest one.
+   * Registers an incoming connection from a peer, after its handshake. From now on, this server uses it to send to that peer
+   * process (`bootId`), in place of any older incoming connection with the same `purpose` (control or bulk).
    */
   add(nodeId: NodeId, bootId: string, purpose: HelloPurpose, connection: Connection<ConnectionInfo>): void {
     this.#connections.set(nameOf(nodeId, bootId, purpose), connection);

@@ -21,15 +21,19 @@ const clientsMin = 4;
  */
 const othersMin = 2;
 /**
- * Descriptors for the process itself: standard streams, the event loop, locks, listeners, the segments and folders of the
- * log, the worker of the store, files that are being written or synced, and DNS lookups.
+ * The number of file descriptors reserved for the process itself: standard streams, the event loop, locks, listeners, the
+ * segments and folders of the log, the worker of the store, files that are being written or synced, and DNS lookups.
  */
 const processDescriptors = 56;
-/** Connections reserved for handshakes in progress, during which the server cannot yet tell peers from clients. */
+/**
+ * The number of connections reserved for handshakes in progress. Until a handshake ends, the server does not know whether
+ * the connection is from a peer or a client.
+ */
 const newConnectionsMin = 24;
 /**
- * This node opens at most this many connections to each peer. It normally has two: one for control messages, and one for
- * large messages. If one stops responding, the node dials a replacement while the old one is still open.
+ * The maximum number of connections that this node opens to each peer. It normally has two: one for control messages, and
+ * one for large messages. If a connection stops responding, the node dials a replacement while the old one is still open. So
+ * each of the two may exist twice.
  */
 const dialledPerMember = 4;
 const acceptedPerMember = 2 * (connectionsOfOneKindMax + unadmittedConnectionsMax);

@@ -29,8 +29,8 @@ export async function startKVServer(
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
   if (config.http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
   for (const warning of warnings) options.log?.("warn", warning);
-  // Use the worker threads of the embedded database (`envOf`) instead of those of `realEnv`. Both do the same work, but
-  // those of `realEnv` run main.ts, which is not in the npm package.
+  // Replace the worker threads of `realEnv` with those of the embedded database (`envOf`), which do the same work. The
+  // threads of `realEnv` cannot be used here: they run main.ts, which is not in the npm package.
   const { workers } = envOf({});
   return KVServer.start(config, { ...options, env: { ...realEnv(), workers } });
 }

@@ -95,8 +95,8 @@ class Examination {
   readonly #notes: string[] = [];
   #identity: FolderIdentity | undefined;
   /**
-   * The number of the last batch that the file `admitted` records as synced. A batch is one write to the Raft log. A log
-   * that ends before this batch has lost data.
+   * The Raft log must reach at least the batch with this number, or it has lost data. A batch is one write to the log. The
+   * number comes from the file `admitted`, which records a batch that is known to be synced.
    */
   #batchMin = 0;
   #log: LogCheck | undefined;
@@ -135,9 +135,10 @@ class Examination {
 
   /**
    * Checks two files: `boots`, which lists this server's starts, and `admitted`, which holds what this server remembers
-   * about its peers. `admitted` also names a batch of the Raft log that was synced. This method saves that batch number in
-   * `#batchMin`, so that `#checkEnd` can detect a log that is too short.
-   * Does nothing if the server is not in a cluster yet, because the files may then be missing.
+   * about its peers. Does nothing if the server is not in a cluster yet, because the files may then be missing.
+   *
+   * `admitted` also holds the number of a synced write (batch) of the Raft log. This method saves that number in
+   * `#batchMin`, so that `#checkEnd` can detect a log that ends before this write.
    */
   checkBoots(): void {
     const { disk } = this.#env;
@@ -183,8 +184,9 @@ class Examination {
   }
 
   /**
-   * Reports corruption if the Raft log ends before batch `#batchMin`, which is known to be synced. Skips a log with other
-   * damage, because its real end is unknown.
+   * Reports corruption if the Raft log is too short. The log must reach batch `#batchMin`, because that batch is known to
+   * have been synced. (A batch is one write to the log.) Does nothing if the log has other damage, because its real end is
+   * then unknown.
    */
   #checkEnd(folder: string, { findings, log }: LogCheck): void {
     const lastBatch = log?.lastBatch ?? 0;

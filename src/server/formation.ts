@@ -55,12 +55,13 @@ const checksumDigitsShown = 12;
  * 1. The first server of the list checks that all others have the same list and the same data (none, or the same backup).
  * 2. The first server creates a cluster id, and enters the state "forming".
  * 3. It sends the cluster id and the members to the others, which store them and enter "forming".
- * 4. When all have done so, the first server enters "formed". The others follow when a "formed" server answers them.
+ * 4. When all have done so, the first server enters "formed". Each other server enters "formed" when it gets a reply from a
+ *    server in that state.
  *
  * Each server writes its state to disk before announcing it, so formation can continue after a crash.
  *
- * A member that has lost its data folder looks like a new server. It has forgotten entries that it acknowledged, so it
- * must not vote again. Therefore a new server stops if it finds that the cluster is already formed.
+ * A new server stops if it finds that the cluster is already formed, because it may really be a member that has lost its
+ * data folder. Such a member has forgotten entries that it acknowledged, so it must not vote again.
  */
 export class Formation {
   readonly #options: FormationOptions;
@@ -198,8 +199,9 @@ export class Formation {
   }
 
   #conclude(places: readonly number[], replies: readonly (FormReply | undefined)[], prepared: boolean): void {
-    // Both checks can throw, so their order matters. First look in all replies for a cluster that already exists.
-    // The error of `#checkForming` advises the operator to empty all data folders, which would destroy such a cluster.
+    // Run `#checkFormed` on all replies before `#checkForming`, because the first error ends the loop. `#checkFormed`
+    // detects a cluster that already exists. The error of `#checkForming` advises the operator to empty all data folders,
+    // which would destroy such a cluster.
     for (const check of [this.#checkFormed, this.#checkForming])
       for (const [at, reply] of replies.entries())
         if (reply !== undefined) check.call(this, this.#options.servers[places[at]!]!, reply);
@@ -212,9 +214,9 @@ export class Formation {
   }
 
   /**
-   * Throws if `server` already belongs to a formed cluster whose id this node does not have. This node may be a member of
-   * that cluster that has lost its data folder. Such a node must not vote again, because it has forgotten its votes and its
-   * log.
+   * Throws if `server` already belongs to a formed cluster, and this node's data folder does not have that cluster's id.
+   * This node may be a member of that cluster and have lost its data folder. It must then not vote again, because it has
+   * forgotten its votes and its log.
    */
   #checkFormed(server: ListedServer, reply: FormReply): void {
     if (reply.state !== "formed" || this.#identity.clusterId === reply.clusterId) return;
@@ -233,8 +235,9 @@ export class Formation {
   /**
    * Throws if `server` is forming a cluster whose id differs from this node's cluster id.
    *
-   * A node that has no cluster id yet passes the check, because it receives the id later. But the first node in the list of
-   * servers does not pass: it creates the id itself, so if it has none, it has lost its data.
+   * If this node has no cluster id yet, that is normally fine: it receives the id later. The exception is the first node in
+   * the list of servers, which creates the id. If `server` already has an id and the first node has none, the first node has
+   * lost its data, so this method throws.
    */
   #checkForming(server: ListedServer, reply: FormReply): void {
     const { state, place, clusterId } = this.#identity;
@@ -348,7 +351,9 @@ function clashingFolders(folder: string): KvraftError {
   );
 }
 
-/** Answers another server's request to form a cluster, when this server already belongs to a cluster or is joining one. */
+/**
+ * Answers another server's request to form a cluster. Used when this server already belongs to a cluster or is joining one.
+ */
 export function answerFormed(
   servers: readonly ListedServer[],
   identity: Identity,

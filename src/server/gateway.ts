@@ -64,9 +64,9 @@ export class Gateway {
   }
 
   /**
-   * Called after each handshake. If the connection is an in-process one (see `accept`), gives it the login of its HTTP
-   * client. Also turns off its request metrics, because `requestEnded` already counts the HTTP requests. Does nothing for
-   * other connections.
+   * Called after each handshake. Affects only the in-process connections that carry HTTP requests (see `accept`). Gives such
+   * a connection the login of its HTTP client. Also turns off its request metrics, because `requestEnded` already counts the
+   * HTTP requests.
    */
   greeted({ link, context }: Connection<ConnectionInfo>): void {
     if (!this.#logins.has(link)) return;

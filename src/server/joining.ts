@@ -143,7 +143,8 @@ export class Joining {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // A follower may name its own address as the leader's, if the leader had that address before. Ignore such a redirect.
+    // Ignore a redirect to the address that was just asked. A follower can send such a redirect if it now runs at an address
+    // that the leader had before.
     const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();
@@ -153,7 +154,10 @@ export class Joining {
     this.#end = this.#endAt(next);
   }
 
-  /** Returns the next server to ask, round-robin: the given servers (`via`), then the members that a server has named. */
+  /**
+   * Returns the next server to send the join request to, round-robin: first the servers in `options.via`, then the members
+   * whose addresses this node has learned from a server.
+   */
   #nextServer(): Address {
     const own = formatAddress(this.#options.address);
     const known = new Map(this.#options.via().map((server) => [formatAddress(server), server]));
@@ -165,12 +169,13 @@ export class Joining {
   }
 
   /**
-   * Returns a connection to `address`. If this node has no cluster key and no peer certificate, it sends its join request on
-   * that connection.
+   * Returns a connection to `address`, for joining the cluster.
    *
-   * Otherwise this node must join through the server's port for peers. The returned connection is then unauthenticated, and
-   * only asks the server for that port. When the answer arrives, `#end` is replaced by an authenticated connection to that
-   * port.
+   * If this node has neither a cluster key nor a peer certificate, it sends its join request on that connection.
+   *
+   * If it has one of them, it must join through the server's port for peers. The returned connection then only asks the
+   * server for that port, without authentication. When the answer arrives, `#end` is replaced by an authenticated connection
+   * to that port.
    */
   #endAt(address: Address): ClientEnd {
     const { env, clusterId = noId } = this.#options;

@@ -74,12 +74,14 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
 }
 
 /**
- * The process of one server, from its start to its end.
+ * One server process. It handles three things:
  *
- *     start:         the folder belongs to a member --------------------------> Node
- *                    otherwise --> Formation, or Joining with `join` ---------> Node
- *     a connection:  #greet accepts or refuses it --> #frame --> Node, or Formation while there is no node
- *     the end:       stop() after a request, #fail() after a fault --> #close() --> `stopped`
+ * - Start: if the data folder belongs to a member, the server runs a `Node` at once. Otherwise it first forms a new cluster
+ *   (`Formation`), or joins one if `join` is set (`Joining`).
+ * - Connections: `#greet` accepts or refuses each one. `#frame` passes its frames to the `Node`, or to `Formation` while
+ *   there is no node yet.
+ * - End: `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#close`, and then `stopped`
+ *   resolves.
  */
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
@@ -522,8 +524,8 @@ export class KVServer {
 }
 
 /**
- * Whether peers may send requests with this method number. They may use the client methods up to `clientMethodMax`, because
- * they forward clients' requests and download snapshots as clients do.
+ * Whether a peer may send a request with this method number. Peers may use the client methods up to `clientMethodMax`. They
+ * need these methods to forward clients' requests and to download snapshots.
  */
 function isForPeers(number: number): boolean {
   return number <= clientMethodMax;

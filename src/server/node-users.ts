@@ -103,9 +103,9 @@ export class NodeUsers {
   }
 
   /**
-   * Flushes the store after permissions have changed, so that a restart does not bring the old permissions back. The Raft
-   * log is not enough: a restarted node may need a leader before it can replay the newest entries. While it waits, it
-   * already serves stale reads and backups.
+   * Flushes the store after permissions have changed, so that a restart does not bring the old permissions back. Having the
+   * change in the Raft log is not enough. A restarted node may have to wait for a leader before it can replay the newest
+   * entries. Meanwhile it already serves stale reads and backups, with the permissions from its store.
    */
   #flushChanges(revision: number): void {
     const atMs = this.#options.env.clock.monotonicMs();

@@ -23,11 +23,12 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * The incoming connections of peers, grouped by node id, purpose and `isAdmitted`, oldest first. When a group has too many
-   * connections, its oldest one is closed.
+   * The incoming connections of peers, oldest first in each group. A group is the connections with the same node id, purpose
+   * and `isAdmitted`. When a group has too many connections, its oldest one is closed.
    *
-   * A server on a copied data folder has the id of a real member, but does not pass the folder check (`isAdmitted`). So it
-   * gets a separate group, and cannot push out the real member's connections.
+   * `isAdmitted` says whether the peer passed the check of its data folder. A server that runs on a copy of a member's
+   * folder has that member's node id, but fails the check. Its connections thus form a separate group, and cannot cause the
+   * real member's connections to be closed.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

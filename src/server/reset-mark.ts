@@ -1,5 +1,6 @@
 /**
- * A node that starts with the file `auth-reset` in its data folder proposes a command that disables authentication.
+ * The file `auth-reset` in a data folder. If a node finds this file at startup, it proposes a command that disables
+ * authentication. The file's content is:
  *
  *     mark := id (16 hexadecimal digits), " ", the time of writing in ms since 1970, "\n"
  *
@@ -14,8 +15,8 @@ import { newId } from "../replica/folder/ids.ts";
 
 export const resetMarkName = "auth-reset";
 /**
- * The server ignores a file `auth-reset` that is older than this many ms. Otherwise a forgotten file could disable
- * authentication for the whole cluster at a restart weeks later.
+ * The maximum age, in ms, of the file `auth-reset`, which makes a starting server disable authentication for the whole
+ * cluster. An older file is ignored. Otherwise a forgotten file could take effect at a restart weeks later.
  */
 const markLifeMs = 3_600_000;
 

@@ -30,8 +30,8 @@ export const formConnectionsMax = 16;
 export const clientTurnMs = 4;
 export const clientTurnBytesMax = 8 * 1024 * 1024;
 /**
- * The limits for reading from peers in one turn of the event loop: a time in ms, and a number of bytes. Peers need limits
- * too, because a client could otherwise escape the limits for clients by claiming to be a peer.
+ * The time (in ms) and the bytes that a server may spend on reading input from peers in one turn of the event loop. Without
+ * these limits, a client could avoid the limits for clients by claiming to be a peer.
  */
 export const peerTurnMs = 4;
 export const peerTurnBytesMax = 8 * 1024 * 1024;

@@ -8,8 +8,8 @@ import type { ByteWriter } from "../lib/codec.ts";
 import type { Age } from "../replica/freshness.ts";
 
 /**
- * The connection that a request came from. The service answers a few reads of one source, then a few of the next one, so
- * that a client with many reads does not delay the others.
+ * The connection that a request came from. The service takes turns between connections, and answers a few reads from each.
+ * So a client with many reads does not delay other clients.
  */
 export interface Source {
   /** `host:port` of the client, for the audit log. */
@@ -35,8 +35,8 @@ export interface Asker {
 }
 
 /**
- * One request, and the methods that answer it. The service answers exactly once, but drops pending reads when their
- * connection closes.
+ * One request, with the methods that the service calls to answer it. The service answers each request exactly once. The
+ * exception is a pending read whose connection closes: it gets no answer.
  *
  * - `done`: the command was applied. The result may still be a failure.
  * - `refused`: nothing was appended to the log. The status says whether a retry can help.
@@ -61,8 +61,8 @@ export type Proposer = Pick<Caller, "done" | "refused" | "unknown">;
 /** Optional details of a refusal, which the client needs for a retry. */
 export interface RefusalFacts {
   /**
-   * Set only if the leader has refused a forwarded request: the leader's time, in ms on the clock that expires leases.
-   * The client needs it to open a new session, because a session must state its creation time on that clock.
+   * The leader's time on the lease clock (the cluster's own clock), in ms. Set only if the leader has refused a forwarded
+   * request. The client needs this time to open a new session, because a session's creation time is given on that clock.
    */
   readonly leaseMs?: number | undefined;
   /** Only with the status ErrCompacted: the oldest revision that can still be read. */

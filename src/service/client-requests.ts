@@ -103,8 +103,8 @@ export class ClientRequests {
       case method.propose: {
         const bytes = reader.rest();
         const request = new ClientRequest(this.#replies, connection, number, requestId, head);
-        // The command is too new for this node, so refuse it. Forwarding would not help: the leader accepts a type of
-        // command only if all members support it.
+        // Refuse a command that needs a higher feature level than this node supports. Forwarding it would not help: the
+        // leader accepts a type of command only if all members support it.
         if (levelOfType(bytes) > this.#options.level) return request.refused("ErrLevel", tooNewText);
         const command = commandOf(number, bytes);
         if (command.type === "transaction" && request.isFromOlderClient)

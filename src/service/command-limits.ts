@@ -21,8 +21,9 @@ type KeyLimits = Pick<Limits, "keyBytes" | "valueBytes">;
 
 /**
  * Checks the keys and values of a command against the limits of this node. `bytes` is the length of the encoded command.
- * Returns undefined when the command exceeds no limit. The check runs before a command is proposed, not when it is applied:
- * nodes may have different limits, and would then disagree on the result.
+ * Returns undefined when the command exceeds no limit.
+ * The check runs before a command is proposed. It must not run when the command is applied: nodes may have different limits,
+ * so one node might apply a command that another refuses.
  */
 export function sizeProblemOf(command: KeyCommand, bytes: number, limits: KeyLimits): Problem | undefined {
   const problem = problemOf(command, limits);

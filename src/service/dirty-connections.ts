@@ -5,7 +5,10 @@ import type { ConnectionInfo } from "./connection-info.ts";
 export class DirtyConnections {
   readonly #connections: Connection<ConnectionInfo>[] = [];
   readonly #schedule: () => void;
-  /** True if `flush` is certain to run later in this turn of the event loop. A new reply then need not schedule it. */
+  /**
+   * True if `flush` is certain to run later in this turn of the event loop. While it is true, a new reply does not have to
+   * schedule a flush.
+   */
   #isFlushDue = false;
 
   constructor(schedule: () => void) {
@@ -20,7 +23,10 @@ export class DirtyConnections {
     if (!this.#isFlushDue) this.#schedule();
   }
 
-  /** Announces that `flush` will be called in this turn of the event loop, so that new replies need not schedule it. */
+  /**
+   * Tells this class that the caller will call `flush` later in this turn of the event loop. Until then, `mark` does not
+   * schedule a flush.
+   */
   turnBegins(): void {
     this.#isFlushDue = true;
   }

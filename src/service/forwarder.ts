@@ -56,14 +56,17 @@ export class Forwarder {
     if (leader === undefined) return caller.refused("ErrWrongLeader", "This node does not lead");
     const call = new CommandCall(this, caller, command);
     this.#send(leader, call);
-    // A negative `offset` means that the call must wait for a connection to the leader. `command` points into `chunk`, and
-    // would keep that whole buffer in memory during the wait. So copy the command if it is much smaller than the buffer.
+    // If the call was not sent yet (`offset` is negative), it waits for a connection to the leader. `command` is a view into
+    // `chunk`, so it would keep that whole buffer in memory during the wait. To avoid this, copy the command if it is much
+    // smaller than the buffer.
     if (call.offset < 0) call.bytes = ownedBytes(command, chunk);
   }
 
   /**
-   * Forwards `read` to the leader. Called when this node lags too far behind to answer the read itself. Refuses a read of
-   * type "index" instead: that is a ReadIndex request from a follower that wrongly believes that this node leads.
+   * Forwards `read` to the leader. Called when this node lags too far behind to answer the read itself.
+   *
+   * A read of type "index" is refused instead. It is a ReadIndex request from a follower that mistakes this node for the
+   * leader.
    */
   read(read: Read): void {
     if (read.type === "index") return read.refused("ErrWrongLeader", "This node is behind");
@@ -146,8 +149,8 @@ abstract class ForwardedCall implements PendingCall {
   }
 
   /**
-   * Called when the request to the leader could not be encoded. Handles this like a connection that failed before anything
-   * was sent. An AssertionError is always a bug, so this method throws it, which ends the process.
+   * Called when the request to the leader could not be encoded. Treats the error like a connection that failed before
+   * anything was sent. Exception: an AssertionError means a bug, so it is rethrown and ends the process.
    */
   reject(error: unknown): void {
     if (error instanceof AssertionError) throw error;
@@ -235,9 +238,9 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
-    // NoKeyValue counts as retryable here. It means that the leader could not decode the request, and the next leader may
-    // run a newer version of kvraft that can.
+    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries. The
+    // status NoKeyValue means that the leader could not decode the request. It counts as retryable here, because the next
+    // leader may run a newer version of kvraft that understands the request.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);
@@ -322,7 +325,7 @@ class RelayedCall extends ForwardedCall {
 }
 
 /**
- * The timeout of a `readIndex` request to the leader, in ms. The leader needs only one round trip to a quorum, so a longer
- * wait suggests that the leader has changed.
+ * The timeout of a `readIndex` request to the leader, in ms. To answer, the leader needs only one round trip to a quorum. If
+ * the answer takes longer than this, the leader has probably changed.
  */
 const indexMsMax = 1_000;

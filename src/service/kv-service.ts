@@ -65,9 +65,10 @@ interface Behind {
  * - A follower refuses commands and reads with ErrWrongLeader, unless the request has `mayForward`.
  * - With `mayForward`, a follower sends a command to the leader. For a read, it applies the log up to the leader's read
  *   index, and then answers the client.
- * - A stale read needs no leader. Neither does a read at a revision that the member has reached.
+ * - Two kinds of reads need no leader: a stale read, and a read at a revision that this member has already reached.
  *
- * All reads of one turn of the event loop share one ReadIndex round. Answering reads takes only a few ms per turn.
+ * All reads of one turn of the event loop share one ReadIndex round. The service spends only a few ms of each turn on
+ * answering reads.
  */
 export class KvService {
   readonly watches: Watches;
@@ -184,8 +185,8 @@ export class KvService {
   }
 
   /**
-   * Writes the current lease time and the author into the encoded command `owned`, and proposes it. If keys or leases have
-   * expired, first proposes a command that deletes them.
+   * Proposes the encoded command `owned`, after writing the current time (lease clock) and the sender's identity into its
+   * header. If keys or leases have expired, first proposes a command that deletes them.
    */
   #start(
     caller: Proposer,
@@ -378,8 +379,8 @@ export class KvService {
   }
 
   /**
-   * Whether this node may answer without a ReadIndex round. Two kinds of read can qualify: a stale read of the current
-   * state, and a read at a given revision that this node has already applied.
+   * Whether this node may answer `read` from its own state at once, without a ReadIndex round. This is possible only for a
+   * stale read of the current state, or for a read at a given revision that this node has already applied.
    */
   #hasStateFor(read: Read): boolean {
     // With authentication enabled, only a stale read may skip ReadIndex. Other reads need up-to-date permissions: the user
@@ -422,8 +423,8 @@ export class KvService {
   }
 
   /**
-   * Subtracts `reads` from `#waitingReads`, and returns `reads`. Call this when they stop waiting for their read index, even
-   * after a failure.
+   * Subtracts the number of `reads` from the counter `#waitingReads`, and returns `reads`. Call this whenever reads stop
+   * waiting for their read index, also when they have failed.
    */
   #countAsReady(reads: readonly Read[]): readonly Read[] {
     this.#waitingReads -= reads.length;
@@ -455,8 +456,8 @@ export class KvService {
 
 const busyText = "Too many requests wait already; try again in a moment";
 /**
- * For how many ms a read may wait until this follower has applied the log up to the read index. After that, the follower
- * forwards the read to the leader.
+ * The longest time, in ms, that a read waits for this follower to apply the log up to the read index. After that, the
+ * follower forwards the read to the leader.
  */
 const behindMsMax = 200;
 

@@ -45,7 +45,8 @@ export class MemberRequests {
   /** Requests that wait until a quorum confirms this node's leadership, keyed by the id passed to `driver.readIndex`. */
   readonly #confirming = new Map<number, ConfirmingRequest>();
   /**
-   * The id of the last `driver.readIndex` call from this class. Ids are negative, because `KvService` uses positive ones.
+   * The id that this class passed to its last `driver.readIndex` call. The ids are negative, so that they cannot collide
+   * with the positive ids of `KvService`.
    */
   #context = 0;
 
@@ -112,8 +113,8 @@ export class MemberRequests {
   }
 
   /**
-   * Runs the request that waits for the ReadIndex round `context`. Call this when that round has confirmed that this node
-   * still leads. Returns false if no request waits for the round.
+   * Call this when the ReadIndex request with the id `context` has confirmed that this node is still the leader. Runs the
+   * membership request that waited for this confirmation. Returns false if there is none.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);
@@ -145,8 +146,8 @@ export class MemberRequests {
   }
 
   /**
-   * Returns whether the user still has the permission that was checked when the request arrived. If not, refuses the
-   * request.
+   * Checks the user's permission again, because it may have changed since the request arrived. If the user no longer has it,
+   * refuses the request and returns false.
    */
   #permitAgain(replyTo: ReplyTo, head: RequestHead, type: "change-members" | "transfer-leader"): boolean {
     const { gate, replies } = this.#options;

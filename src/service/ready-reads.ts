@@ -38,8 +38,8 @@ export class ReadyReads {
   readonly #small = new ReadRotation<SmallRead>((read) => this.#answer(read));
   readonly #pages = new ReadRotation<PageRead>((read) => this.#answerPage(read));
   /**
-   * The deadline for single-key reads in the current turn of the event loop, in monotonic ms. Reads that are not answered by
-   * then wait for the next turn. It is 0 until the current turn begins to answer reads.
+   * The time (monotonic ms) at which this turn of the event loop stops answering single-key reads. The remaining reads wait
+   * for the next turn. 0 until this turn begins to answer reads.
    */
   #untilMs = 0;
   /**
@@ -122,8 +122,9 @@ export class ReadyReads {
   }
 
   /**
-   * Answers a range read with one page. Returns Infinity, which tells `ReadRotation` that this read was large, so another
-   * connection is served next. Returns 0 (a small read) if the read has timed out or `#isRefused` refuses it.
+   * Answers a range read with one page. Returns the size that `ReadRotation` counts for this read. Normally that is
+   * Infinity, so that `ReadRotation` serves another connection next. It is 0 if the read has timed out or `#isRefused`
+   * refuses it.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;
@@ -171,7 +172,10 @@ export class ReadyReads {
   }
 }
 
-/** Reports a store error (KvraftError) to the client; a failed read need not stop the node. Rethrows any other error. */
+/**
+ * Fails the read with `ErrLevelDB` if `error` is a store error (KvraftError). The node keeps running, because a failed read
+ * is no reason to stop it. Rethrows any other error.
+ */
 function refuseUnreadable(read: Read, error: unknown): void {
   if (!(error instanceof KvraftError)) throw error;
   read.refused("ErrLevelDB", error.message);

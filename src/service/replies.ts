@@ -34,8 +34,8 @@ export interface RepliesOptions {
 }
 
 /**
- * Replacements for the statuses that clients and members below feature level 4 do not know. For example, they get
- * `ErrTooLarge` instead of `ErrQuota`. None of these statuses is retryable.
+ * Maps newer statuses to older ones, for clients and members below feature level 4, which do not know the newer ones. For
+ * example, they get `ErrTooLarge` instead of `ErrQuota`. None of these statuses is retryable.
  */
 const olderStatuses: Partial<Record<Status, Status>> = {
   ErrQuota: "ErrTooLarge",
@@ -103,8 +103,10 @@ export class Replies {
   }
 
   /**
-   * Sends an error reply. After ErrSessionEnded, the client needs a start time for its next session. So that reply includes
-   * the cluster's time (the lease clock). If the error came from the leader, pass the leader's time in `facts.leaseMs`.
+   * Sends an error reply.
+   *
+   * An ErrSessionEnded reply includes the cluster's current time (the lease clock), because the client needs a start time
+   * for its next session. If the error came from the leader, pass the leader's time in `facts.leaseMs`.
    */
   refuse(replyTo: ReplyTo, status: Status, text: string, facts: RefusalFacts = {}): void {
     const body = this.#begin(replyTo);

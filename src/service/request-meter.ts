@@ -22,8 +22,8 @@ export interface RequestSeries {
   readonly isWrite: boolean;
   readonly durations: Histogram;
   /**
-   * The group that contains the last answered request. Undefined between turns of the event loop. A group holds requests
-   * that arrived in the same turn and were answered in the same turn, so they share one latency measurement.
+   * The group of the request that was answered last. Reset to undefined at the end of each turn of the event loop. Requests
+   * that arrived together and were answered in the same turn form a group, and share one latency measurement.
    */
   group: RequestGroup | undefined;
 }
@@ -48,7 +48,10 @@ export interface RequestMeterOptions {
   readonly clock: Clock;
   /** Asks the node to call `RequestMeter.turnEnded` at the end of this turn of the event loop. */
   readonly schedule: () => void;
-  /** Called after replying to a group of requests with the same latency. Do not keep `group`: the object is reused. */
+  /**
+   * Called once for each group of requests that share one latency measurement, after their replies were sent. Do not keep
+   * `group`: the object is reused.
+   */
   readonly measured: (group: Readonly<RequestGroup>, nowMs: number) => void;
 }
 

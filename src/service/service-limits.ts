@@ -13,8 +13,8 @@ export const memberWaitersMax = 256;
  */
 export const snapshotsMax = 8;
 /**
- * A client may open a snapshot only while fewer than this many are open. The rest of `snapshotsMax` is reserved for
- * members.
+ * A client may open a snapshot only while fewer than this many snapshots are open. The limit is lower than `snapshotsMax`,
+ * so that clients always leave some snapshots for the members of the cluster.
  */
 export const clientSnapshotsMax = 6;
 /**
@@ -32,13 +32,13 @@ export const snapshotBytesPerSecondMax = 32 * 1024 * 1024;
  */
 export const snapshotLostMsMax = 3_000;
 /**
- * A client's request for a piece of a snapshot gets ErrBusy if this many such requests already wait for the rate limit. A
- * low number is enough, because only a few clients can fetch snapshots at once.
+ * Limits the queue of requests for snapshot pieces that wait because of the rate limit. Once this many requests wait, a
+ * client's request gets ErrBusy. A low limit is enough, because only a few clients can fetch snapshots at once.
  */
 export const clientPiecesMax = 64;
 /**
- * The most unanswered requests that a peer's connection may have while it fetches a snapshot. Above this limit, a request
- * for a piece gets ErrBusy instead of waiting for the rate limit. A real member never sends so many.
+ * Limits the unanswered requests on the connection of a peer that fetches a snapshot. Above this limit, a request for a
+ * snapshot piece gets ErrBusy instead of waiting for the rate limit. A real member never sends this many requests.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
@@ -48,8 +48,8 @@ export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
  */
 export const openRequestsMax = 2_048;
 /**
- * The limit of unanswered requests per connection while the server is overloaded, that is, has more than
- * `unansweredReadsMax` reads queued.
+ * The maximum number of unanswered requests per connection while the server is overloaded. The server counts as overloaded
+ * when more than `unansweredReadsMax` reads are queued.
  */
 export const openRequestsMaxWhenBehind = 16;
 export const unansweredReadsMax = 1_024;

@@ -86,7 +86,10 @@ export class SnapshotRequests {
   readonly #readings = new Map<number, Reading>();
   #openings: Opening[] = [];
   #tokens = 0;
-  /** No transfer may read another snapshot piece before this time (monotonic clock, in ms). This limits their total rate. */
+  /**
+   * The earliest time at which the next snapshot piece may be read (monotonic clock, in ms). All transfers share this value,
+   * so it limits their total rate.
+   */
   #freeAtMs = 0;
   readonly #timers = new Set<Timer>();
 
@@ -98,8 +101,8 @@ export class SnapshotRequests {
    * The log index of the oldest snapshot that a member is fetching, or Infinity if there is none. Log compaction must keep
    * the entries after this index, because the member needs them next.
    *
-   * A snapshot no longer counts once the log reaches `heldLogBytesMin` plus twice the snapshot's size. Otherwise a slow
-   * member could make the log grow forever.
+   * A snapshot is ignored once the log's size reaches `heldLogBytesMin` plus twice the snapshot's size. Otherwise a slow
+   * member could block compaction, and the log would grow forever.
    */
   get heldIndex(): Index {
     const logBytes = this.#options.logBytes();
@@ -158,8 +161,9 @@ export class SnapshotRequests {
   }
 
   /**
-   * Called periodically. Closes the snapshots that nobody downloads any more. Also checks the requests to open a snapshot
-   * that wait for a flush of the store. It answers each one whose flush is done or whose deadline has passed.
+   * Called periodically. Closes the snapshots that nobody downloads any more. Also answers waiting requests: a request to
+   * open a snapshot may wait for a flush of the store, and is answered here once that flush is done or its deadline has
+   * passed.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -177,8 +181,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Forgets completed snapshot transfers, except the newest `finishedSnapshotsMax`: their receivers may ask for the last
-   * piece again. `isOfPeers` selects the transfers to members (true) or to clients (false).
+   * Forgets old completed snapshot transfers. Keeps the newest `finishedSnapshotsMax` of them, because their receivers may
+   * ask for the last piece again. `isOfPeers` selects the transfers to members (true) or to clients (false).
    */
   #forgetFinished(isOfPeers: boolean): void {
     const finished = [...this.#readings].filter(
@@ -219,7 +223,8 @@ export class SnapshotRequests {
       replies.refuse(replyTo, "ErrBusy", "The state was not on the disk in time; try again");
       return true;
     }
-    // Include old versions of keys only for a member, which must serve reads at past revisions. Backups omit them.
+    // Include old versions of keys only if the snapshot goes to a member, because a member must serve reads at past
+    // revisions. A backup does not include them.
     const withHistory = peerOf(replyTo) !== undefined && level() >= historyLevel;
     // For a client, stop the scan before the secrets that sign login tokens. They would let the client log in as any user.
     const limit = peerOf(replyTo) === undefined ? signingKeysKey : localPrefix;
@@ -291,7 +296,8 @@ function peerOf({ connection }: ReplyTo): NodeId | undefined {
 }
 
 /**
- * Limits how much log this node keeps for a member that fetches a snapshot, so that a slow member cannot fill the disk. The
- * entries after the snapshot may be dropped once the log reaches this many bytes plus twice the snapshot's size.
+ * While a member fetches a snapshot, this node keeps the log entries that follow the snapshot, because the member needs them
+ * next. It may drop them once the log reaches this many bytes plus twice the snapshot's size, so that a slow member cannot
+ * fill the disk.
  */
 const heldLogBytesMin = 256 * 1024 * 1024;

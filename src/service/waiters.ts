@@ -23,7 +23,10 @@ export interface Waiter<Reply> extends EntryId {
  * instead of appending the command again.
  */
 export class Waiters<Reply> {
-  /** One waiting request for each pending log entry, sorted by log index. Its retries are linked through `Waiter.next`. */
+  /**
+   * For each pending log entry, the first request that waits for it. Sorted by log index. Retries of that request are linked
+   * to it through `Waiter.next`.
+   */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
    * Maps a client session's name to its pending requests (without retries), sorted by sequence number. When a client retries
@@ -60,7 +63,10 @@ export class Waiters<Reply> {
     }
   }
 
-  /** Lets a retry wait for the result of the original command. Returns false if the original command is not pending. */
+  /**
+   * Makes a retried command wait for the result of its first attempt, which is already in the log. Returns false if no such
+   * attempt is waiting to be applied.
+   */
   join(session: SessionStamp, reply: Reply, deadlineMs: number, principal = 0): boolean {
     const others = this.#bySession.get(session.name);
     if (others === undefined || others.length === 0) return false;
@@ -87,7 +93,10 @@ export class Waiters<Reply> {
     return waiter;
   }
 
-  /** Removes all waiters. Returns one linked list for each log entry, in log order. */
+  /**
+   * Removes and returns all waiters, in log order. Each element is the first waiter for one log entry. Further waiters for
+   * that entry are linked through `Waiter.next`.
+   */
   takeAll(): Waiter<Reply>[] {
     const all = [...this.#byIndex];
     this.#byIndex.clear();
@@ -97,8 +106,8 @@ export class Waiters<Reply> {
   }
 
   /**
-   * Removes and returns the `reply` objects of all requests that have timed out. If such a request is a client's retry, its
-   * `Waiter` is removed too. If it is the original request, its `Waiter` stays, so that a later retry can still find the
+   * Returns the `reply` object of each request that has timed out, and detaches it from its `Waiter`. The `Waiter` of a
+   * client's retry is removed. The `Waiter` of the original request stays, so that a later retry can still find the
    * command's log entry.
    */
   takeExpired(nowMs: number): Reply[] {

@@ -30,6 +30,7 @@ class World {
   readonly syncs: (() => void)[] = [];
   readonly events: string[] = [];
   readonly admission: Admission;
+  lastSent: BootMessage | undefined;
   mayAskRelease = true;
   /** By member and node: the boot in the last question, if that was `ask-release`. */
   readonly #releases = new Map<string, string | undefined>();
@@ -59,6 +60,7 @@ class World {
         if (message.kind === "ask-release") this.#releases.set(to + message.nodeId, message.bootId);
         if (message.kind === "ask-member") this.#releases.delete(to + message.nodeId);
         this.#sent.push({ to: bootId[0]!, message });
+        this.lastSent = message;
         return true;
       },
       isConnected: (_, bootId) => connected.has(bootId),
@@ -579,10 +581,10 @@ test("a member answers questions about its own list and its memory", () => {
   const world = new World();
   world.known.set(n2, { boot: a, term: 7, index: 70 });
   world.replicated.set(n2, b);
-  expect(world.admission.remembered(n2)).toEqual({ admitted: a, replicated: b, term: 7, index: 70 });
   world.connected.add(c.id);
   world.hear(n3, c, { kind: "ask-folder", boots: [] });
   world.hear(n3, c, { kind: "ask-member", nodeId: n2 });
+  expect(world.lastSent).toMatchObject({ remembered: { admitted: a, replicated: b, term: 7, index: 70 } });
   world.hear(n3, c, { kind: "waiting" });
   expect(world.take()).toEqual(["told to wait by 3", "c: folder-answer", "c: member-answer"]);
 });

@@ -32,14 +32,15 @@ const enable = changingCommand(
 );
 
 /**
- * Prevents `auth enable` from locking out all administrators. Throws unless an administrator has a password or is `own`, the
- * user that this command is logged in as.
+ * Prevents `auth enable` from locking out all administrators. Throws unless at least one administrator can still log in: one
+ * who has a password, or the user that this command is logged in as (`own`).
  */
 function checkLockOut(users: readonly User[], own: string | undefined): void {
   const admins = users.filter(({ roles }) => roles.includes(adminRole));
   // If there is no administrator at all, do not throw: the servers refuse `auth enable` with their own error.
   if (admins.length === 0 || admins.some(({ name, hasPassword }) => hasPassword || name === own)) return;
-  // Use the outcome "done", because it gives exit status 1, as when the servers refuse `auth enable`.
+  // This error is thrown locally. Its outcome is "done" only because that maps to exit status 1, which is also the status
+  // when the servers refuse `auth enable`.
   throw new KVError(
     "done",
     "ErrUsers",

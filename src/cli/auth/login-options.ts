@@ -42,14 +42,18 @@ export function passwordIn(content: Bytes, source: string): string {
 export function usablePassword(password: string, source: string): string {
   const fail = (why: string) => new KvraftError("USAGE", `Cannot use the password ${source}: ${why}`);
   if (password === "") throw fail("it is empty");
-  // The runtime decodes invalid UTF-8 as U+FFFD. Refuse that character, or different passwords could become equal.
+  // The runtime decodes all invalid UTF-8 as U+FFFD, so two different passwords could become the same string. To prevent
+  // this, refuse that character.
   if (password.includes("\ufffd")) throw fail("it is not valid UTF-8 text");
   if (password.includes("\n")) throw fail("it has more than one line");
   if (toUtf8(password).length > passwordBytesMax) throw fail(`it has more than ${passwordBytesMax} bytes`);
   return password;
 }
 
-/** Validates a user or role name. Errors do not quote it, in case the user typed NAME:PASSWORD as in other tools. */
+/**
+ * Validates a user or role name. Error messages do not show the name, because it could contain a password: other tools
+ * accept NAME:PASSWORD here.
+ */
 export function nameArgument(what: "user" | "role", name = ""): string {
   const fail = (why: string) => new KvraftError("USAGE", `Cannot use the name of the ${what}: ${why}`);
   const bytes = toUtf8(name).length;

@@ -17,7 +17,10 @@ export interface LoadOptions<Connection> {
   readonly rate?: number | undefined;
 }
 
-/** The results of one benchmark run. The latencies include failed requests, and scheduled requests that were never sent. */
+/**
+ * The results of one benchmark. The latencies also cover failed requests, and the waiting times of requests that were
+ * scheduled but never sent.
+ */
 export interface LoadResult extends LatencySummary {
   /** The number of requests that succeeded. */
   readonly operations: number;
@@ -31,8 +34,9 @@ export interface LoadResult extends LatencySummary {
 }
 
 /**
- * `#recordUnsent` splits the unsent requests into at most this many groups, and computes one waiting time per group. One
- * time per request would be slow: a benchmark that cannot reach its `rate` may leave billions of requests unsent.
+ * `#recordUnsent` records the latency of requests that were due but never sent. It splits them into at most this many
+ * groups, and computes one latency per group. Handling each request would be too slow: a benchmark that cannot reach its
+ * `rate` may leave billions of requests unsent.
  */
 const unsentGroupsMax = 10_000;
 

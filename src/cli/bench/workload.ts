@@ -32,7 +32,7 @@ const batchesInFlight = 4;
 export class Workload {
   readonly #options: WorkloadOptions;
   readonly #values: readonly Bytes[];
-  /** For each of `requestKinds`, the sum of its weight and the weights before it. */
+  /** The cumulative weights of `requestKinds`, for picking a kind at random. Example: the weights 1, 3, 2 give 1, 4, 6. */
   readonly #weightSums: number[] = [];
   #serial = 0;
 

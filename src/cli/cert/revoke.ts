@@ -61,8 +61,8 @@ async function readIssued(context: Context, path: string, ca: string): Promise<s
   if (x509.ca) throw refusal("it is a CA; remove it from the servers instead");
   if (!x509.verify(nodeCrypto().createPublicKey(ca)))
     throw refusal("another CA has signed it; check --dir and --peer");
-  // Refuse a negative serial number. RFC 5280 forbids it, and the X.509 library would write it into the revocation list as a
-  // positive number.
+  // Refuse a negative serial number, which RFC 5280 forbids. The X.509 library would write it into the revocation list as a
+  // positive number, so the entry would not match the certificate.
   if (x509.serialNumber.startsWith("-"))
     throw refusal("its serial number is negative; revoke it with the tool that has issued it");
   return x509.toString();

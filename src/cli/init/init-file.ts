@@ -35,8 +35,9 @@ export function configurationOf(answers: Answers): string {
 }
 
 /**
- * Returns the `listen` setting: `0.0.0.0:port` if the server is listed by host name, otherwise undefined. Listening on the
- * name itself could make the server unreachable: Debian resolves a machine's own name to the loopback address 127.0.1.1.
+ * Returns the `listen` setting: `0.0.0.0:port` if the list of servers gives this server's address as a host name, otherwise
+ * undefined. Listening on that host name could make the server unreachable, because Debian resolves a machine's own name to
+ * the loopback address 127.0.1.1.
  */
 function listenOf({ servers, me }: Answers): string | undefined {
   const candidates = typeof me === "number" ? [servers[me]!] : servers;

@@ -57,7 +57,8 @@ export const initCommand: Command = {
     if (path !== "-") new NewFile(path).close();
     const answers = await answersOf(context, call, path);
     const text = configurationOf(answers);
-    // Validate the file with `me` set to 0. With `me: hostname`, validation would fail if the file is for another machine.
+    // Validate the file as if for the first server in its list (`me: 0`). The file itself may say `me: hostname`, which
+    // would fail here if this machine is not in the list.
     const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
     for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);

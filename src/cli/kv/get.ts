@@ -154,8 +154,8 @@ async function printValues(
 }
 
 /**
- * Runs `get --stale`: reads from any server, even one that lags behind the leader. Prints the value to stdout, and how
- * outdated it may be to stderr.
+ * Runs `get --stale`, which reads from any server, even one that lags behind the leader. Prints the value to stdout. On
+ * stderr, it says how old the value may be.
  */
 async function printStale(
   context: Context,

@@ -62,8 +62,8 @@ export class ImportJob {
     for await (const line of readLines(source)) {
       if (this.#isStopped) return;
       if (++number < this.#from || line.length === 0) continue;
-      // Wait for the pending batches before parsing a long line. Parsing blocks the event loop, so the batches could time
-      // out.
+      // Before parsing a long line, wait until all pending batches are stored. Parsing blocks the event loop, and the
+      // batches could time out in the meantime.
       if (line.length > batchBytesMax) await this.#finish(number);
       const put = recordOf(line, number);
       if (put instanceof DamagedLine) {

@@ -89,15 +89,18 @@ function sourceOf(context: Context, { positionals }: Call): Source {
   };
 }
 
-/** Stops a failed import. Prints the error, and the line number to pass to --from to resume. Returns the exit status. */
+/**
+ * Stops a failed import, and returns the exit status. Prints the error, and tells the user at which line to resume with
+ * --from.
+ */
 async function tellFailure(context: Context, job: ImportJob, from: number, error: unknown): Promise<number> {
   const hasStored = await job.stop();
   const isTold = error instanceof DamagedLine || error instanceof Interruption;
   if (!hasStored && !isTold) throw error;
   const rest = job.nextLine === from ? "" : `the lines before line ${job.nextLine} are stored; `;
   tellError(context, error, `\nkvraft: ${rest}continue with --from ${job.nextLine}`);
-  // If the connection was lost, exit with the status `unknown`. The error's own status may be `notDone`, which would be
-  // wrong, because some lines are already stored.
+  // After a failure such as a lost connection, exit with the status `unknown`. The error itself may map to the status
+  // `notDone` ("nothing was changed"), but that would be wrong here: some lines are already stored.
   const isExact = isTold || error instanceof KvraftError || failedOutcomeOf(error) === "refused";
   return isExact ? exitStatusOf(error) : exitStatus.unknown;
 }

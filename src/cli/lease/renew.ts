@@ -6,7 +6,10 @@ import { untilStopped } from "../interruption.ts";
 import { printDone } from "../output/output.ts";
 import { commandOnLease } from "./one-lease.ts";
 
-/** The longest pause between two renewals by --keep-alive, in ms. It limits how long a revoked lease goes unnoticed. */
+/**
+ * The longest pause between two renewals with --keep-alive, in ms. The command notices a revoked lease only at the next
+ * renewal, so the pause must not be too long.
+ */
 const pauseMsMax = 60_000;
 
 export const leaseRenewCommand = commandOnLease(

@@ -86,8 +86,8 @@ export class ProcessGroup {
 }
 
 /**
- * Whether this process ignores SIGHUP, as under nohup. If so, kvraft must not forward SIGHUP to its child. The child would
- * die, because a process that Bun starts does not ignore SIGHUP even if its parent does.
+ * Whether this process ignores SIGHUP, as it does under nohup. If so, kvraft must not forward SIGHUP to its child, because
+ * the signal would kill the child: a process that Bun starts does not inherit the setting to ignore SIGHUP.
  */
 function ignoresHangUp(): boolean {
   try {

@@ -18,7 +18,7 @@ import { decodeArgument, encodeText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
 
-/** When the lock is lost, the child process gets SIGTERM, and SIGKILL at most this many milliseconds later. */
+/** The maximum time, in ms, between the SIGTERM and the SIGKILL that the child process gets when the lock is lost. */
 const graceMsMax = 5000;
 
 export const lockFlags: readonly Flag[] = [
@@ -137,8 +137,9 @@ async function runProgram(
       "LockLost",
       `kvraft: The lock was lost while ${name} ran. ${messageOf(signal.reason)}`,
     );
-    // Kill the child before the servers can give the lock to another client. Example: the lease expires 10 s after its last
-    // renewal. This client treats the lock as lost after 9 s (`trustedShare`). So the child has at most 1 s to exit.
+    // Stop the child process before the servers can give the lock to another client. Example: the lease expires 10 s after
+    // its last renewal, and this client already treats the lock as lost after 9 s (`trustedShare`). So the child gets at
+    // most 1 s to exit before it is killed.
     await group.stop(Math.min(lock.lease.ttlMs * (1 - trustedShare), graceMsMax));
     return exitStatus.unknown;
   } finally {

@@ -12,7 +12,10 @@ export interface NamedReplacement {
   readonly new: MemberName;
 }
 
-/** The membership change that the user asked for: learners to promote to voters, and voters to replace by learners. */
+/**
+ * The membership change that the user asked for. `promote` lists the learners that become voters. `replace` lists pairs of a
+ * voter and the learner that takes its place.
+ */
 export interface WantedChange {
   readonly promote: readonly MemberName[];
   readonly replace: readonly NamedReplacement[];
@@ -21,14 +24,17 @@ export interface WantedChange {
 const pollMs = 100;
 /** How long `member add` and `member replace` wait for a new server to join as a learner, in ms. */
 const appearMsMax = 10_000;
-/** `member add` and `member replace` fail when there is no leader, or a learner is unreachable, for this many ms. */
+/**
+ * `member add` and `member replace` fail after this many ms without a leader, or after this many ms in which a learner is
+ * unreachable.
+ */
 const silentMsMax = 30_000;
 
 /**
  * Requests a membership change, and retries until the learners have caught up and the leader accepts the change.
  *
  * Sends the first request as soon as the learners have joined, even if they still lag, so that an impossible change fails
- * early. The learners may take any time to catch up. But this function throws if a learner is unreachable for `silentMsMax`.
+ * early. There is no time limit for catching up, but this function throws if a learner is unreachable for `silentMsMax`.
  */
 export async function changeWhenCaughtUp(
   context: Context,
@@ -105,7 +111,10 @@ async function isMade(client: Client, { promote, replace }: Found): Promise<bool
   }
 }
 
-/** Limits how long a membership change waits for a leader, for a new server to join, and for an unreachable learner. */
+/**
+ * Limits how long a membership change waits for each of these: a leader to be elected, a new server to join, and a learner
+ * to reply.
+ */
 class Patience {
   readonly #action: string;
   readonly #startMs = performance.now();

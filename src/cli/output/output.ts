@@ -5,8 +5,8 @@ import { bytesOfArgument } from "../argument-bytes.ts";
 import type { Context, Encoding, Settings } from "../context.ts";
 
 /**
- * Decodes a key or a value from an argument. Throws a KvraftError (USAGE) when its hexadecimal or base64 digits are wrong.
- * Also throws when the argument is not valid UTF-8 and the system does not provide its original bytes.
+ * Decodes a key or a value from a command-line argument. Throws a KvraftError (USAGE) if the hexadecimal or base64 digits
+ * are invalid. Also throws if the argument is not valid UTF-8 and the operating system gives no access to its raw bytes.
  */
 export function decodeArgument(text: string, encoding: Encoding, what: string): Bytes {
   if (encoding === "bytes") return plainBytes(text, what);
@@ -46,7 +46,9 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
 
 export { jsonField } from "../../client/record-json.ts";
 
-/** Characters that JSON allows in a string, but that control a terminal or the direction of its text. */
+/**
+ * Characters that JSON allows in a string, but that a terminal treats as control codes or as changes of the text direction.
+ */
 const terminalControls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
 
 const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;

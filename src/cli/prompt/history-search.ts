@@ -9,7 +9,7 @@ export class HistorySearch {
   #at = -1;
   #isFound = true;
 
-  /** `history` has the newest line first. */
+  /** `history` lists the lines entered earlier, newest first. */
   constructor(history: readonly string[], typed: string) {
     this.#lines = [...new Set(history)];
     this.typed = typed;

@@ -11,7 +11,7 @@ import type { ReplSession } from "./repl-session.ts";
 
 /** The prompt text for continuation lines: inside an open quote, or between `txn` and `end`. */
 const continuationText = ".. ";
-/** The interval, in ms, at which the prompt refreshes the leader that it displays. It also refreshes after each command. */
+/** The prompt shows the current leader. It refreshes this information at this interval, in ms, and after each command. */
 const lookEveryMs = 2000;
 
 type Readline = Interface & { readonly history: string[] };
@@ -63,8 +63,8 @@ class Prompt {
     this.#session = session;
     this.#leave = leave;
     this.#history = new History(historyPath(context), (text) => context.stderr.write(`kvraft: ${text}\n`));
-    // Register this listener before readline's own, so that `#isInputOver` is set first. When the terminal closes, readline
-    // emits a half-typed line as if Enter had been pressed, and that line must not run.
+    // When the terminal closes, readline emits a half-typed line as if Enter had been pressed. That line must not run. So
+    // register this listener before readline's own: then `#isInputOver` is already set when the line arrives.
     process.stdin.once("end", () => {
       this.#isInputOver = true;
     });

@@ -128,7 +128,7 @@ export function quotedBytesMax(bytes: Bytes): number {
 export function writeQuoted(bytes: Bytes, target: DataView, start: number): number {
   const isText = isUtf8(bytes);
   let at = start;
-  /** Bytes before this index must be escaped, because they continue an unprintable multi-byte character. */
+  /** The end index of the latest unprintable multi-byte character. All bytes of such a character are escaped. */
   let escapedEnd = 0;
   target.setUint8(at++, doubleQuote);
   for (let index = 0; index < bytes.length; index++) {
@@ -165,7 +165,7 @@ function unprintableLength(text: Bytes, at: number): number {
   return first === 0xef && second === 0xbb && third === 0xbf ? 3 : 0;
 }
 
-/** Whether each of the characters from U+2000 to U+207F is unprintable. */
+/** A lookup table for the characters U+2000 to U+207F: 1 if the character is unprintable, otherwise 0. */
 const unprintableFrom2000 = Uint8Array.from({ length: 128 }, (_, index) =>
   Number(unprintable.test(String.fromCharCode(0x2000 + index))),
 );

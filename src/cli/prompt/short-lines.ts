@@ -7,7 +7,10 @@ import type { Output } from "../context.ts";
  */
 const lineBytesMax = 1000;
 
-/** Wraps `output` so that long lines are truncated and marked as such. A line may span several writes. */
+/**
+ * Wraps `output` so that each long line is cut, and ends with a note of how many bytes were left out. This also works if a
+ * line arrives in several writes.
+ */
 export function withShortLines(output: Output): Output {
   let [shown, hidden] = [0, 0];
   const shorten = (data: Bytes): Bytes => {

@@ -30,8 +30,8 @@ type FromThread = "next" | "done" | { readonly problem: string };
  */
 export async function saveInThread(source: SnapshotSource, signal: AbortSignal): Promise<BackupFile> {
   let folder: string | undefined;
-  // Remove the temporary folder when the process exits. A stopping server does not wait for the backup thread, so it would
-  // otherwise leave a copy of the data behind.
+  // Remove the temporary folder when the process exits. A stopping server does not wait for the backup thread. Without this
+  // handler, the folder would be left behind with a copy of the data in it.
   const removeAtExit = () => {
     try {
       if (folder !== undefined) rmSync(folder, { recursive: true, force: true });

@@ -13,7 +13,10 @@ import { runTransaction } from "../transaction/run-transaction.ts";
 import { buildOfProgram } from "../version.ts";
 import { saveInThread } from "./backup-thread.ts";
 
-/** Opens the HTTP port of a running server. It closes when the server has stopped. Throws a KvraftError. */
+/**
+ * Opens the HTTP port of a running server. The port closes after the server has stopped. Throws KvraftError if the port
+ * cannot be opened.
+ */
 export function openHttpPort(
   server: KVServer,
   { http, limits }: Pick<ServerConfig, "limits"> & { readonly http: HttpSettings },

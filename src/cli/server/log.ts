@@ -6,12 +6,15 @@ const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, inf
 
 /** The rate limit's time window, in ms. At most `linesPerKindMax` similar lines are logged in each window. */
 const windowMs = 10_000;
-/** At most this many similar lines are logged per `windowMs`. That allows one line per member of a typical cluster. */
+/**
+ * At most this many similar lines are logged per `windowMs`. This is enough to log the same message about each member of a
+ * typical cluster.
+ */
 const linesPerKindMax = 20;
 /**
- * The maximum number of kinds of log lines that get their own rate limit in one time window. Lines are of one kind if they
- * differ only in numbers, ids and quoted text. Further kinds share one limit per log level, so that text from clients cannot
- * fill the memory.
+ * The maximum number of kinds of log lines that get their own rate limit in one time window. Two lines are of the same kind
+ * if they differ only in numbers, ids and quoted text. All further kinds share one rate limit per log level. Without this
+ * maximum, lines with text from clients could create enough kinds to fill the memory.
  */
 const kindsMax = 200;
 
@@ -27,8 +30,9 @@ interface Kind {
  *     2026-01-02T03:04:05.678Z warn  slow get from 10.0.0.7:4711 ... (and 812 more)
  *     {"time":"2026-01-02T03:04:05.678Z","level":"warn","message":"slow get from 10.0.0.7:4711 ...","more":812}
  *
- * Lines are rate-limited by kind: two lines are of the same kind if they differ only in numbers, ids and quoted text.
- * After each `windowMs`, the last suppressed line of each kind is written, with a count of the other suppressed lines.
+ * Each kind of line has its own rate limit. Two lines are of the same kind if they differ only in numbers, ids and quoted
+ * text. Lines over the limit are suppressed. Every `windowMs`, the log writes the last suppressed line of each kind, and
+ * adds how many more were suppressed.
  */
 export class ServerLog {
   /** Lines less severe than this level are dropped. `logLevel` and `logFormat` may be changed at any time. */
@@ -58,7 +62,10 @@ export class ServerLog {
     if (++kind.count <= linesPerKindMax) this.#write(level, line, 0);
   };
 
-  /** Writes summaries of the lines that the rate limit suppressed. Turns the limit off, so that no timer delays the exit. */
+  /**
+   * Writes summaries of the lines that the rate limit has suppressed, and turns the rate limit off. Otherwise its timer
+   * could delay the exit of the process.
+   */
   close(): void {
     this.#isClosed = true;
     this.#endWindow();

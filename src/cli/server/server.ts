@@ -171,7 +171,8 @@ async function runServer(
     const fault = await Promise.race([server.stopped, stopRequest.failed]);
     if (fault === undefined) return exitStatus.done;
     serverLog.closeWith(fault.message);
-    // Two faults mean a wrong setup, and give exit status 2 even if the server notices them only after it has started:
+    // Exit with status 2 (usage error) for the two faults that mean a wrong setup, even if the server notices them only
+    // after it has started:
     // - IDENTITY: the data folder does not match the cluster.
     // - LEVEL: the cluster needs a newer version of kvraft.
     return fault.code === "IDENTITY" || fault.code === "LEVEL" ? exitStatus.usage : exitStatus.fault;
@@ -232,8 +233,8 @@ class StopRequest {
   listen(endsWithStdin: boolean): void {
     process.on("SIGTERM", this.#onTerminate);
     process.on("SIGINT", this.#onInterrupt);
-    // This listener stays until the process ends: `unlisten` does not remove it. A terminal that closes may send SIGHUP
-    // several times, and without a listener SIGHUP kills the process at once.
+    // Keep the SIGHUP listener until the process ends (`unlisten` does not remove it). A closing terminal may send SIGHUP
+    // several times, and a SIGHUP that finds no listener kills the process at once.
     process.on("SIGHUP", this.#onHangUp);
     if (!endsWithStdin) return;
     for (const event of ["end", "close", "error"]) process.stdin.on(event, this.#onInputEnd);

@@ -85,12 +85,12 @@ function statusOf(nodes: readonly NodeStatus[]): number {
 }
 
 /**
- * Formats the table of `kvraft status`. Do not use the word "leader" in a column's `meaning`: that text is printed below the
- * table, and `kvraft status | grep leader` should find only the leader's row.
+ * Formats the table of `kvraft status`. A column's `meaning` is printed as a legend below the table. Keep the word "leader"
+ * out of it, so that `kvraft status | grep leader` finds only the leader's row.
  */
 export function statusTable(nodes: readonly NodeStatus[]): string {
   const followers = leaderOf(nodes)?.followers ?? [];
-  // Finds a node in the leader's list of followers. That list has the name and the lag even of an unreachable node.
+  // Finds a node in the leader's list of followers. That list gives a node's name and lag even if the node is unreachable.
   const atLeader = ({ nodeId, address }: NodeStatus) =>
     followers.find((each) => (nodeId === undefined ? each.address === address : each.nodeId === nodeId));
   const isUpgrade = nodes.some(({ level = 1, supportedLevel = level }) => supportedLevel > level);

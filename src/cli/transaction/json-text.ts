@@ -114,7 +114,10 @@ function endOf(pattern: RegExp, text: string, start: number): number {
   return pattern.lastIndex;
 }
 
-/** Returns the offset after the JSON string that begins at `start`. A string without a closing quote ends with its line. */
+/**
+ * Returns the offset after the JSON string that begins at `start`. If the closing quote is missing, the string ends at the
+ * end of the line.
+ */
 function endOfString(text: string, start: number): number {
   for (let at = start + 1; at < text.length; at++) {
     const unit = text.charCodeAt(at);

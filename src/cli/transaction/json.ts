@@ -50,8 +50,8 @@ class JsonReader {
   readonly #source: TransactionSource;
 
   constructor(settings: Settings, source: TransactionSource) {
-    // Ignore --hex and --base64: in JSON, a field's name gives its encoding, as in `keyHex`. `#bytesOf` converts every key
-    // and value to hex, so the later steps must always decode hex.
+    // Override --hex and --base64. In JSON, the name of a field gives its encoding, as in `keyHex`. `#bytesOf` converts
+    // every key and value from that encoding to hex, so the code that uses these settings always gets hex.
     this.#settings = { ...settings, encoding: "hex" };
     this.#source = source;
   }
@@ -113,8 +113,8 @@ class JsonReader {
       const value = this.#flagOf(fields, flag);
       if (value !== undefined) flags.set(flag.name, value);
     }
-    // A condition needs either a key or a range. Its `argumentsMin` does not count the key, so require one more argument if
-    // no range is given.
+    // A condition applies to either a key or a range, so its `argumentsMin` does not count the key. If no range is given,
+    // the key is required: add 1 for it.
     const isRange = rangeFlags.some(({ name }) => flags.has(name));
     const wanted = statement.argumentsMin + (statement.kind === "condition" && !isRange ? 1 : 0);
     if (positionals.length < wanted)

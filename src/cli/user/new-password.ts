@@ -15,8 +15,8 @@ export function commandWithPassword(
     {
       ...description,
       usage: "<user>",
-      // Let the parser accept extra arguments, and refuse them below without printing them. An extra argument may be a
-      // password, and the parser's own error would print it.
+      // Let the parser accept extra arguments, because its error message would print them, and one of them may be a
+      // password. The code below refuses them without printing them.
       argumentsMax: Number.POSITIVE_INFINITY,
       flags: [{ name: "no-password", summary: "the user logs in only with a certificate of this name" }],
       details: `${details}\nAt a terminal, you type the new password twice. Otherwise it is read from stdin.`,

@@ -10,8 +10,9 @@ export type GivenBytes = string | ArrayBufferLike | ArrayBufferView;
 export type KeptBytes = string | Bytes;
 
 /**
- * Validates a key or value. Bytes are copied, so that the caller may reuse its buffer at once; a string is returned as it
- * is. Throws TypeError for any other type, and for a string with a lone surrogate, which UTF-8 cannot encode.
+ * Validates a key or value, and returns it in a form that the client can keep. Bytes are copied, so that the caller may
+ * reuse its buffer at once. A string is returned as it is. Throws TypeError for any other type, and for a string with a lone
+ * surrogate, which UTF-8 cannot encode.
  */
 export function keepBytes(what: "key" | "value", given: GivenBytes): KeptBytes {
   if (typeof given === "string") return checkText(what, given);
@@ -65,8 +66,8 @@ function checkAttached(what: string, buffer: ArrayBufferLike): void {
  */
 function checkWithin(what: string, view: ArrayBufferView): void {
   try {
-    // If the buffer has shrunk too much, a DataView throws in `byteLength`. A typed array only reports the length 0, so call
-    // `at` to make it throw.
+    // Provoke an exception if the view is out of bounds. For a DataView, reading `byteLength` throws. A typed array just
+    // reports the length 0, but its method `at` throws.
     if (view.byteLength === 0 && !(view instanceof DataView))
       Uint8Array.prototype.at.call(view as Uint8Array, 0);
   } catch {

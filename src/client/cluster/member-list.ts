@@ -41,7 +41,7 @@ export interface MemberStatus {
   readonly match: number | undefined;
   /** How many log entries the member is behind the leader, as far as the leader knows. */
   readonly lag: number | undefined;
-  /** The approximate size of the entries after `match`, in bytes. */
+  /** The approximate size, in bytes, of the log entries that the member still lacks: those after the index `match`. */
   readonly lagBytes?: number | undefined;
   /**
    * The reason why a learner cannot become a voter yet. Undefined when it can, or when the list does not come from the
@@ -73,7 +73,7 @@ export function memberListOf(json: string): MemberList {
   };
 }
 
-/** Whether the leader itself has sent this list. Only the leader knows how much of the log each member has. */
+/** Whether this member list came from the leader. Only the leader knows the match index (`match`) of the members. */
 export function isToldByLeader({ members }: MemberList): boolean {
   return members.some(({ match }) => match !== undefined);
 }
@@ -85,8 +85,8 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // Decide whether `isActive` is known. If the leader made this list, a missing `active` means false. If another node made
-  // it, a missing `active` means unknown. Only the leader sends `match`, so that field tells the two cases apart.
+  // Find out whether the list says anything about the member's activity. A missing `active` field means false if the leader
+  // made the list, and unknown if another node made it. Only the leader sends `match`, so `match` shows who made the list.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

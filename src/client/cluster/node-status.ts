@@ -32,7 +32,7 @@ export interface NodeCounters {
   /** `socketWrites` counts the writes to the sockets of clients and peers. `socketBytes` counts the bytes written. */
   readonly socketWrites?: number;
   readonly socketBytes?: number;
-  /** The part of `socketWrites` that went to peers. */
+  /** How many of the `socketWrites` went to peers. */
   readonly peerSocketWrites?: number;
 }
 

@@ -110,8 +110,9 @@ export class LeaderCall<T> implements PendingCall {
     this.#isAborted = true;
     this.#pause?.cancel();
     this.#context.waiting.delete(this);
-    // An abort cannot stop a request that was already sent (`offset >= 0`). If that request changes the cluster, count it in
-    // `#openAttempts`, so that the error has the outcome `unknown`. The connection drops an unsent request.
+    // If the request was already sent (`offset >= 0`), the abort cannot stop it, and a change may still be applied. Count
+    // such a change in `#openAttempts`, so that the error has the outcome `unknown`. An unsent request is not counted,
+    // because the connection drops it.
     if (this.#isInFlight && this.offset >= 0 && this.#request.isChange) this.#openAttempts++;
     this.#lastFailure = "the call was aborted";
     this.#receiver.failed(this.#errorOf("Aborted"));
@@ -167,8 +168,8 @@ export class LeaderCall<T> implements PendingCall {
 
   #failed(reply: Failure): void {
     if (this.#isAborted) return;
-    // Remember this failure for the call's error message. But a very short attempt can time out even on a healthy server, so
-    // such a timeout does not replace an earlier failure.
+    // Remember this failure for the call's error message. Exception: if the attempt timed out and its timeout was very
+    // short, keep the earlier failure, if there is one. Such an attempt can time out even on a healthy server.
     const isTooShort = reply.isLate && this.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#retry(reply);

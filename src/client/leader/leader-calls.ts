@@ -20,7 +20,7 @@ export interface LeaderCallsOptions {
 /** Sends reads and other safely repeatable requests to the leader, in no fixed order. Writes use `WriteQueue` instead. */
 export class LeaderCalls {
   readonly #options: LeaderCallsOptions;
-  /** Calls that pause before their next attempt. */
+  /** The calls that are currently waiting to retry. */
   readonly #waiting = new Set<{ wake(): void }>();
   #isClosed = false;
 

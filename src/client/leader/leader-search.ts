@@ -16,19 +16,19 @@ const backOffMaxMs = 100;
  */
 const fewEnds = 3;
 /**
- * For how many rounds the leader search asks only the members, if they reply but none of them leads (as during an election).
- * After these rounds it also asks the other known servers, because the client's member list may be outdated.
+ * If members reply but none of them leads (as during an election), the leader search asks each member up to this many times.
+ * After that it also asks the other known servers, because the client's member list may be outdated.
  */
 const memberRoundsMax = 4;
 
 /**
- * While the client reaches the leader only through a member that forwards the requests (a "detour"), it tries to connect to
- * the leader directly after every this many answers.
+ * If the client cannot reach the leader, it sends its requests through a member that forwards them (a "detour"). Each time
+ * it has received this many answers that way, it tries again to connect to the leader directly.
  */
 const detourAnswersPerDial = 64;
 /**
- * The client tries another server after this many refusals in a row in which a server names itself as the leader. A few
- * such refusals are normal, for example right after the server's election.
+ * A server may refuse a request and yet name itself as the leader, for example right after its election. After this many
+ * such refusals in a row, the client tries another server.
  */
 const selfNamedMax = 5;
 
@@ -91,7 +91,7 @@ export class LeaderSearch {
   #selfNamed = 0;
   /** Whether the last attempt got no reply in time. */
   #wasLate = false;
-  /** How many attempts in a row have failed. */
+  /** The number of consecutive failed attempts to reach the leader. It determines the backoff. */
   #failures = 0;
   /** When the backoff ends, on the monotonic clock. All failed calls wait until this time before they retry. */
   #notBeforeMs = 0;
@@ -147,7 +147,7 @@ export class LeaderSearch {
     const names = [...new Set(addresses.map(formatAddress))].join(" ");
     if (this.isPinned || addresses.length === 0 || names === this.#memberNames) return;
     const { current } = this;
-    // Two members may have the same address, and so the same connection. The list contains each connection once.
+    // Remove duplicates: two members may have the same address, and then they share one connection.
     const members = [...new Set(addresses.map((address) => this.endOf(address)))];
     const others = this.#ends.filter((end) => !members.includes(end));
     const kept = others.filter((end) => end === current || this.#configured.includes(end));
@@ -181,11 +181,12 @@ export class LeaderSearch {
   }
 
   /**
-   * Call when a request to the server `end` has failed. Chooses the server for the retry, and returns how many ms to wait.
-   * `timeoutMs` is the time limit that the request had. There are two special cases:
+   * Call when a request to the server `end` has failed. Chooses the server for the retry, and returns how many ms to wait
+   * before it. `timeoutMs` is the failed request's timeout. There are two special cases:
    *
-   * - The connection to `end` is not ready yet. The retry prefers a connected server, while `end` goes on connecting.
-   * - `end` is connected and the request timed out, but `timeoutMs` was less than half the usual limit. The retry goes to
+   * - The client is still connecting to `end`. The retry then prefers a server that is already connected. The attempt to
+   *   connect to `end` continues.
+   * - `end` is connected and the request timed out, but `timeoutMs` was less than half the usual timeout. The retry goes to
    *   the same server, because a healthy but distant leader may need more time.
    */
   failed(end: ClientEnd, failure: SearchFailure, timeoutMs: number, nowMs: number): number {
@@ -214,8 +215,8 @@ export class LeaderSearch {
       if (this.#wasLate && !isLate) this.#failures = 0;
       this.#wasLate = isLate;
       this.#failures++;
-      // The first retries have no pause, so the client finds the leader quickly. Pauses begin when there are as many
-      // failures as members. A timeout adds no pause, because the client has already waited.
+      // Retry without a pause at first, to find the leader quickly. Start to back off when the number of failures reaches
+      // the number of members. Do not pause after a timeout (`isLate`), because the client has already waited.
       const rounds = this.#failures - this.#memberCount;
       if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
@@ -245,9 +246,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Tries to switch back to sending requests directly to `leader`. Called after each answer that came through a forwarding
-   * member. If the connection to `leader` is ready, switches now. Otherwise dials `leader` once per `detourAnswersPerDial`
-   * answers.
+   * Tries to go back to sending requests directly to `leader`, instead of through a member that forwards them. Called after
+   * each forwarded answer. If the connection to `leader` is ready, switches to it now. Otherwise tries to connect to
+   * `leader`, but only on one in every `detourAnswersPerDial` calls.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);
@@ -259,9 +260,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Returns the pause before the next attempt to find the leader, in ms. It doubles with each round, up to a limit. With
-   * more than `fewEnds` servers, the pause is shortened, so that a long list of mostly dead servers does not make the search
-   * slow.
+   * Returns the pause before the next attempt to find the leader, in ms. `rounds` grows by one with each failed attempt, and
+   * the pause doubles each time, up to a limit. With more than `fewEnds` servers, the pause is shortened, so that a long
+   * list of mostly dead servers does not make the search slow.
    */
   #backOffMs(rounds: number): number {
     const waitMs = Math.min(backOffMaxMs, backOffMinMs * 2 ** Math.min(rounds, 8));
@@ -271,8 +272,8 @@ export class LeaderSearch {
   /**
    * Returns the index in `#ends` of the next server to ask. Normally the search asks only the cluster's members.
    *
-   * It also asks the other known servers if no member answers, or if it has asked the members `memberRoundsMax` times
-   * without finding a leader. The client's list of members may then be outdated.
+   * The client's list of members may be outdated, though. So the search also asks the other known servers if no member
+   * answers, or if it has asked the members `memberRoundsMax` times without finding a leader.
    */
   #next(): number {
     const next = this.#at + 1;
@@ -299,9 +300,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Whether the client should next try the `leader` that the server `end` has named in a refusal. False if no leader was
-   * named, or if the client may use only its configured servers (`isPinned`). To avoid an endless loop, also false once a
-   * server has named itself `selfNamedMax` times in a row.
+   * Whether the client should try `leader` next. `leader` is the address that the server `end` gave when it refused a
+   * request. Returns false if the server gave no address, or if the client may use only its configured servers (`isPinned`).
+   * Also returns false once a server has given its own address `selfNamedMax` times in a row, to avoid an endless loop.
    */
   #isCredible(end: ClientEnd, leader: Address | undefined): leader is Address {
     if (leader === undefined || this.isPinned) return false;

@@ -3,8 +3,9 @@ import type { CallOptions } from "../call-options.ts";
 import { KVError } from "../kv-error.ts";
 
 /**
- * The client considers a lease lost after this fraction of its time to live has passed without a renewal. The margin
- * allows for a client clock that runs slow, and lets the program stop before the servers expire the lease.
+ * The client considers a lease lost after this fraction of its time to live has passed without a renewal. The remaining time
+ * is a safety margin: the client's clock may run slow, and the program needs time to stop before the servers expire the
+ * lease.
  */
 export const trustedShare = 0.9;
 

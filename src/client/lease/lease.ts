@@ -43,7 +43,10 @@ export class Lease {
     await (this.#state.release?.(options) ?? this.#leases.revoke(this.id, options));
   }
 
-  /** Revokes the lease. Does not reject when the servers do not answer, because the lease then ends by itself. */
+  /**
+   * Revokes the lease. Does not reject when the servers do not answer, because the lease then expires after its time to
+   * live.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.revoke().catch(ignoreKVError);
   }

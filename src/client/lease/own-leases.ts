@@ -8,19 +8,19 @@ import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
 /**
- * The longest time that a request for a new lease (a grant) may take, as a fraction of the lease's time to live. If it takes
- * longer, the client revokes the lease and requests a new one. The reason: the client counts the time to live from when it
- * sent the request, so its first renewal could come too late.
+ * The longest time that the request for a new lease (a grant) may take, as a fraction of the lease's time to live. The
+ * client counts the time to live from when it sent the request, so after a slow answer the first renewal could come too
+ * late. If the request takes longer, the client revokes the lease and requests a new one.
  */
 const grantShareMax = 0.7;
 /**
- * The client gives up after this many lease grants that took too long (see `grantShareMax`). A Raft election can explain one
- * slow grant. Several slow grants mean that the lease's time to live is too short for this cluster.
+ * The client gives up creating a lease after this many requests for it have taken too long (see `grantShareMax`). One slow
+ * request may be due to a Raft election. Several mean that the lease's time to live is too short for this cluster.
  */
 const slowGrantsMax = 3;
 /**
- * How long a failed `lease()` or `lock()` call waits for the revocation of the lease that it may have created, in ms. After
- * that, the call rejects.
+ * If a `lease()` or `lock()` call fails, it revokes the lease that it may have created. It waits at most this many ms for
+ * that revocation, and then rejects.
  */
 const abandonMsMax = 500;
 

@@ -39,8 +39,9 @@ export class Renewals {
     this.#groups.set(periodMs, group);
     group.leases.add(lease);
     lost.addEventListener("abort", () => this.#remove(group, lease));
-    // Renew the lease `periodMs` after it was requested. If the server answered slowly, the renewal may be due already.
-    // Still wait `periodMs / 8`: more new leases may arrive meanwhile, and one request can renew them all.
+    // Schedule the renewal for `periodMs` after the lease was requested. If the server answered slowly, that time may have
+    // passed already. Wait at least `periodMs / 8` anyway, so that one request can also renew other leases that are granted
+    // meanwhile.
     const dueMs = Math.max(lease.sentMs + periodMs, this.#core.env.clock.monotonicMs() + periodMs / 8);
     if (dueMs < group.dueMs) this.#schedule(group, dueMs);
   }
@@ -92,9 +93,11 @@ export class Renewals {
 }
 
 /**
- * Renews the leases `ids` in one request. Returns the time to live of each lease, or 0 if the lease no longer exists.
- * `sentMs` is the time at which the client sent the successful attempt.
- * Other writes use `WriteQueue`, so that a retry is not applied twice. This one does not: renewing twice is harmless.
+ * Renews the leases `ids` in one request. In the result, `ttlsMs` has the time to live of each lease, or 0 if the lease no
+ * longer exists. `sentMs` is the time at which the client sent the successful attempt.
+ *
+ * Unlike other writes, a renewal does not go through `WriteQueue`, which keeps a retry from being applied twice. Renewing
+ * twice is harmless.
  */
 export async function renew(
   core: ClientCore,

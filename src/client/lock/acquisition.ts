@@ -16,7 +16,7 @@ import { release } from "./release.ts";
 import type { SpareKeys } from "./spare-keys.ts";
 
 export interface LockOptions extends CallOptions {
-  /** When the holder dies or cannot reach the cluster, the lock is free after this time, in ms. Default: 10,000. */
+  /** If the holder dies or cannot reach the cluster, the lock is released after this many ms. Default: 10,000. */
   readonly ttlMs?: number | undefined;
   /**
    * How long to wait for the lock to become free, in ms. With 0, the call fails at once if the lock is taken. Default:
@@ -26,8 +26,8 @@ export interface LockOptions extends CallOptions {
 }
 
 /**
- * After holding a lock for this many ms, the client starts to watch the lock's key, to notice if somebody deletes it. A
- * lock that is released sooner avoids the cost of a watch.
+ * The client starts to watch a lock's key only after it has held the lock for this many ms. The watch detects that somebody
+ * has deleted the key. The delay saves the cost of a watch for locks that are held only briefly.
  */
 const unwatchedMs = 100;
 
@@ -48,7 +48,10 @@ export class Acquisition {
   readonly #deadlineMs: number;
   /** The name of the call in error messages. */
   readonly #name: string;
-  /** True once the call has seen that someone else holds the lock. It then retries temporary errors until `waitMs` ends. */
+  /**
+   * True once the call has seen that someone else holds the lock. From then on, the call retries after temporary errors
+   * until `waitMs` has passed.
+   */
   #isWaiting = false;
 
   constructor(
@@ -98,11 +101,11 @@ export class Acquisition {
   }
 
   /**
-   * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` is true, the
-   * queue was empty before.
+   * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` in the result
+   * is true, the queue was empty before.
    *
-   * The transaction does not also return the other waiters' keys. The servers answer a retried write with its saved result,
-   * and they save only small results. So a long list of keys could be missing after a retry.
+   * The transaction could also return the other waiters' keys, but that would be unreliable. The servers answer a retried
+   * write with its saved result, and they save only small results. So a long list of keys could be missing after a retry.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;
@@ -211,8 +214,8 @@ export class Acquisition {
         state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
       } catch (error) {
         if (!(error instanceof KVError)) throw error;
-        // Retrying cannot help, so stop watching the key. The client still holds the lock. If the lock's lease ends, the
-        // next renewal detects that.
+        // If the error is permanent, stop watching the key, because a retry cannot help. The client still holds the lock. If
+        // the lock's lease ends, the next renewal of the lease detects that.
         if (!isTemporary(error)) return;
       }
     }

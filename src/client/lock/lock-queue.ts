@@ -3,8 +3,8 @@
  *
  *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
  *
- * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse a released key
- * with a new lease (spare-keys.ts). The key's name then still has the old lease's id.
+ * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse a released key with a new
+ * lease (spare-keys.ts). The id in such a key is still that of the old lease.
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
@@ -37,8 +37,9 @@ export class LockQueue {
   }
 
   /**
-   * Whether `key`, which must begin with `prefix`, has the form of this lock's keys: the prefix, then a lease id. Other keys
-   * can have the same prefix. For example, the keys of the lock "a/b" begin with "a/", the prefix of the lock "a".
+   * Whether `key` is one of this lock's keys, which consist of `prefix` and a lease id. The caller must have checked that
+   * `key` begins with `prefix`. The prefix alone is not enough: the lock "a" has the prefix "a/", but the keys of the lock
+   * "a/b" also begin with it.
    */
   has(key: Bytes): boolean {
     return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
@@ -67,9 +68,9 @@ export class LockQueue {
   }
 
   /**
-   * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. A caller that
-   * iterates slowly can miss changes, because the servers discard old history. The iteration then continues with the current
-   * holder.
+   * Yields the record of the lock's holder, or undefined if the lock is free. Yields again after each change. If the caller
+   * iterates slowly, the servers may discard changes before it has read them. The iteration then skips those changes, and
+   * continues with the current holder.
    */
   async *observe(options: CallOptions): AsyncGenerator<ScannedRecord | undefined, undefined> {
     let told: { readonly first: ScannedRecord | undefined } | undefined;

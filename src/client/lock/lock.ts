@@ -14,8 +14,9 @@ export class Lock implements HeldLock {
   /** The key that represents this holder in the database: `<lock name>/<16 hexadecimal digits>`. */
   readonly key: Bytes;
   /**
-   * The fencing token: the revision at which `key` was created. Each later holder has a greater one. Send it with each
-   * request to another system, and let that system refuse a token below the greatest one that it has seen.
+   * The fencing token: the revision at which `key` was created. Each later holder of the lock gets a greater token. Send the
+   * token with each request to a system that the lock protects. That system should refuse any token lower than the greatest
+   * one it has seen.
    */
   readonly fence: number;
   /** The lease of the lock. Keys that were put with this lease are deleted when the lock is released or expires. */
@@ -43,7 +44,9 @@ export class Lock implements HeldLock {
     return this.lease.revoke(options);
   }
 
-  /** Releases the lock. Does not reject when the servers do not answer, because the lock then ends by itself. */
+  /**
+   * Releases the lock. Does not reject when the servers do not answer, because the lock then expires after its time to live.
+   */
   [Symbol.asyncDispose](): Promise<void> {
     return this.lease[Symbol.asyncDispose]();
   }

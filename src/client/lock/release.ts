@@ -26,7 +26,8 @@ export async function release(
   try {
     await run(revocation, deletion);
   } catch (error) {
-    // Revoking a lease with very many keys can use up a transaction's limits. Then delete the lock's key separately.
+    // Revoking a lease with very many keys can use up the limits of one transaction (`ErrTooMuch`). In that case, use two
+    // transactions: one revokes the lease, and one deletes the lock's key.
     if (!hasCode(error, "ErrTooMuch")) throw error;
     await run(revocation);
     await run(deletion);

@@ -2,13 +2,13 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
- * After a client has acquired the same lock this many times, it reuses its old keys in the lock's queue. Otherwise each
- * acquisition would leave one more deleted key, and every read of the queue must scan past all of them.
+ * A client uses a new key in a lock's queue for its first `newKeysMax` acquisitions of that lock. After that, it reuses its
+ * old keys. Each new key later remains as a deleted key, and every read of the queue must scan past all of those.
  */
 const newKeysMax = 8;
 /**
- * Limits the memory of `SpareKeys`, the pool of reusable lock keys. It tracks only this many locks (the most recently used),
- * and keeps up to `keysPerLockMax` keys for each.
+ * These two limits bound the memory of `SpareKeys`, the pool of reusable lock keys. The pool remembers the `locksMax` most
+ * recently used locks, and keeps up to `keysPerLockMax` keys for each of them.
  */
 const locksMax = 1024;
 const keysPerLockMax = 64;
@@ -28,8 +28,8 @@ export class SpareKeys {
   }
 
   /**
-   * Returns `key` to the pool. Call this once after each use of the lock `name`, when the servers have confirmed that the
-   * key's lease has ended. The pool keeps the key for reuse only if the client uses that lock often.
+   * Puts `key` back into the pool, but only if the client uses the lock `name` often. Call this once after each use of that
+   * lock, when the servers have confirmed that the key's lease has ended.
    */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];

@@ -52,8 +52,9 @@ export interface PagedRead<Row> {
 }
 
 /**
- * Runs reads whose results arrive in pages: `scan`, `count`, `versions` and `getMany`. Each page contains the request for
- * the next one, including the revision, so all pages show the same state.
+ * Runs reads whose results arrive in pages: `scan`, `count`, `versions` and `getMany`. With each page, the server returns
+ * the request that fetches the next page. That request names the revision to read, so all pages show the same state of the
+ * database.
  */
 export class RangeReads {
   readonly #reads: ReadWindow;
@@ -151,8 +152,8 @@ export class RangeReads {
 }
 
 /**
- * Error texts that identify an outdated server. Version 0.2 sends the first for any range read; version 0.3 sends the
- * second when asked to list leases.
+ * The error texts with which servers that are too old refuse a range read. Version 0.2 sends the first text for any range
+ * read. Version 0.3 sends the second text for a read that lists leases.
  */
 const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
 

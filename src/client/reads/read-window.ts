@@ -86,7 +86,7 @@ abstract class Read<T> implements LeaderRequest<T>, ResultReceiver<T>, Linked<Re
     this.#window.ended();
   }
 
-  /** Rejects a read that was never sent. */
+  /** Fails this read with the outcome `not-done`. It is for a read request that was never sent. */
   giveUp(code: string, why: string): void {
     this.#reject(new KVError("not-done", code, `Cannot ${this.name}: ${why}`));
   }

@@ -116,8 +116,9 @@ class RowIterator<Row> implements AsyncIterator<Row, undefined> {
   }
 
   /**
-   * Requests the next page while the program still reads the current one. If the request fails, returns undefined,
-   * and the scan asks again later. But if the program already waits for this page, throws the error.
+   * Prefetches the next page while the program still reads the current one. If the request fails and the program already
+   * waits for this page, throws the error. If it fails earlier, returns undefined, and the scan requests the page again
+   * later.
    */
   async #askAhead(request: Bytes): Promise<RowPage<Row> | undefined> {
     try {

@@ -5,9 +5,10 @@ import { changeUsers, checkComplete, hashOf, pickFromUsers, readUsers } from "./
 import type { User } from "./user-list.ts";
 
 /**
- * Implements `client.users`, which manages the cluster's users. While authentication is enabled, this requires the role
- * `admin`. A change is applied at most once, and can fail like `put`. An invalid change, such as adding an existing user or
- * removing the last administrator, rejects with `ErrUsers`.
+ * Implements `client.users`, which manages the cluster's users. While authentication is enabled, the caller needs the role
+ * `admin`. A change is applied at most once. If no answer comes in time, the call rejects with a KVError whose `outcome` may
+ * be `unknown`, as `put` does. An invalid change, such as adding an existing user or removing the last administrator,
+ * rejects with `ErrUsers`.
  */
 export class Users {
   readonly #core: ClientCore;

@@ -30,13 +30,13 @@ export class ConnectionLogin implements CallGate {
   #loggedIn: HelloReply | undefined;
   #isLoggingIn = false;
   /**
-   * The time of the last login (monotonic clock, in ms) if that login was anonymous, otherwise Infinity. A login is
+   * If the last login was anonymous, the time of that login (monotonic clock, in ms). Otherwise Infinity. A login is
    * anonymous when the server has authentication turned off.
    */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * The calls that were resent after `ErrUnauthenticated` and a new login. They are recorded to avoid endless resends. Each
-   * value is the call's `startedAt`. It identifies the attempt, because several attempts use the same `PendingCall` object.
+   * The calls that were resent after `ErrUnauthenticated` and a new login. This map prevents endless resends. All attempts
+   * of a call use the same `PendingCall` object, so the value (the call's `startedAt`) tells which attempt was resent.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -49,9 +49,9 @@ export class ConnectionLogin implements CallGate {
   holds(call: PendingCall): boolean {
     if (call.method === method.login) return false;
     if (this.#isLoggingIn) return true;
-    // If the last login was anonymous, log in again before a request that lists users, because authentication may have been
-    // enabled since. Other requests detect that change: they fail with `ErrUnauthenticated`, which causes a new login. But
-    // listing users also succeeds anonymously.
+    // If the last login was anonymous, authentication may have been enabled since then. Most requests notice that: they fail
+    // with `ErrUnauthenticated`, which causes a new login. But a request that lists users also succeeds anonymously, so log
+    // in again before such a request.
     const isOutdated = call.method === method.users && call.startedAt > this.#anonymousAtMs;
     if (this.#loggedIn === this.#end.helloReply && !isOutdated) return false;
     this.#isLoggingIn = true;
@@ -68,10 +68,10 @@ export class ConnectionLogin implements CallGate {
     this.#credentials.dropToken();
     const reply = replyOf({ ok: true, body }, { read: () => undefined });
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
-    // The server demands a login, so log in again and resend the call. How often depends on the last login:
-    // - As a user: resend only once.
-    // - Anonymous: resend until this attempt times out, and the client tries another server. The server that accepted the
-    //   anonymous login may not know yet that authentication is enabled.
+    // The server demands a login, so log in again and resend the call. The number of resends depends on the last login:
+    // - If the client logged in as a user, resend only once.
+    // - If the login was anonymous, keep resending until this attempt times out. (The client then tries another server.) The
+    //   server that accepted the anonymous login may not have learned yet that authentication is enabled.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);
@@ -102,8 +102,9 @@ export class ConnectionLogin implements CallGate {
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // The reply is malformed, or has a status that makes no sense for a login. Return a failure instead of `result`. The
-    // calls that wait for this login get the returned value, and would mistake `result` for the reply to their own request.
+    // If the reply is malformed, or has a status that makes no sense for a login, return a failure instead of `result`. The
+    // returned value is passed to all calls that wait for this login. They would mistake `result` for the reply to their own
+    // request.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

@@ -43,8 +43,9 @@ export function readUsers(core: ClientCore, name: string, options: CallOptions):
 }
 
 /**
- * Fetches the users and roles, and returns the item that `pick` selects. A client without the admin role may get only a part
- * of the list. If the item is not in that part, rejects with a KVError, because the item may exist but be hidden.
+ * Fetches the users and roles, and returns the item that `pick` selects. The servers may hide a part of the list from a
+ * client without the admin role. If `pick` finds nothing in such an incomplete list, rejects with a KVError, because the
+ * item may exist but be hidden.
  */
 export async function pickFromUsers<T>(
   core: ClientCore,
@@ -59,8 +60,8 @@ export async function pickFromUsers<T>(
 }
 
 /**
- * Returns `list` if it is complete. Throws a KVError if the servers have omitted users and roles that the caller may not
- * see.
+ * Returns `list` if it is complete, and otherwise throws a KVError. A list is incomplete if the servers have omitted users
+ * and roles that the caller has no permission to see.
  */
 export function checkComplete(list: UserList, name: string): UserList {
   if (list.isComplete) return list;

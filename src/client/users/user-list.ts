@@ -30,9 +30,9 @@ export interface AuthStatus {
   /** The user name under which this client is logged in. */
   readonly user: string | undefined;
   /**
-   * True if the server keeps out strangers who claim to be cluster members. This needs the setting `clusterKey`, `peerTls`
-   * or `tls`. If false, an attacker can bypass the login by connecting as a member. While authentication is enabled, only
-   * administrators get this field; others get undefined.
+   * True if the server authenticates connections that claim to come from cluster members. This needs the setting
+   * `clusterKey`, `peerTls` or `tls`. If false, an attacker can bypass the login by connecting as a member. While user
+   * authentication is enabled, only administrators get this field; others get undefined.
    */
   readonly checksPeers: boolean | undefined;
 }

@@ -17,7 +17,7 @@ import { selectionOf, type WatchOptions } from "./watch-options.ts";
 /** When all servers have failed, the client pauses this many milliseconds before it tries them again. */
 const roundPauseMs = 250;
 
-/** Asks the leader for a revision that includes every acknowledged write. */
+/** The request that asks the leader for the current revision, which includes every acknowledged write. */
 const presentRevision: LeaderRequest<number> = {
   name: "watch",
   method: method.readIndex,
@@ -38,13 +38,13 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   readonly #starting = new Map<OpenWatch, number>();
   readonly #deadlines: DeadlineTimer;
   /**
-   * The new watches that have no start revision, grouped by their timeout in ms. Such a watch starts after the current
-   * revision. It waits here until the client asks the leader for that revision, with one request per group.
+   * The new watches that have no start revision yet, grouped by their timeout in ms. Such a watch starts after the current
+   * revision, so the client must first ask the leader for that revision. The client sends one request per group.
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
   /**
-   * The watches that a server failure has interrupted, and that have reported this to the application through its `onDelay`
-   * callback. When a server works again, each of them calls `onDelay(undefined)` to report that the delay is over.
+   * The watches that have told the application, through its `onDelay` callback, that a server failure is delaying them. When
+   * a server works again, each of them calls `onDelay(undefined)` to report that the delay is over.
    */
   readonly #delayed = new Set<OpenWatch>();
   #connection: WatchConnection | undefined;
@@ -112,8 +112,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
     if (notice.type === "progress") return this.#watches.get(notice.id)?.takeProgress();
     if (notice.type === "end") {
       const { retryable, code, text, oldestRevision } = notice.failure;
-      // The server ends a watch when the login expires. The client then reconnects and logs in again.
-      // If the server refuses that login, the method `denied` ends all watches.
+      // The server ends a watch when the client's login expires. Treat that as a retryable failure, so that the client
+      // reconnects and logs in again. If the server refuses the new login, the method `denied` ends all watches.
       const needsLogin = code === "ErrUnauthenticated" && this.#core.credentials !== undefined;
       if (retryable || needsLogin) return this.failed(`${this.#server}: ${text}`, false);
       return this.#watches.get(notice.id)?.finish(new KVError("refused", code, text, oldestRevision));

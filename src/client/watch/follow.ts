@@ -23,7 +23,7 @@ interface Reader {
   watch(options: WatchOptions): Watch;
 }
 
-/** The limits of one update of the initial scan. `follow` yields the update when it reaches this many keys or bytes. */
+/** `follow` first scans the existing keys, and yields them in batches. A batch ends at this many keys or bytes. */
 const initialKeysMax = 1000;
 const initialBytes = 1024 * 1024;
 

@@ -133,8 +133,8 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
       else for (const event of update.events) this.#part.push(event);
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
-    // The server has sent all events up to the revision `upTo`. Report this as progress only if the watch has not reached
-    // that revision yet. After a reconnect, the new server may be behind the old one.
+    // The server has sent all events up to the revision `upTo`. That counts as progress only if the watch had not reached
+    // `upTo` before. It may have: after a reconnect, the new server can be behind the old one.
     const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
     if (updates.length > 0) this.#state = "paused";

@@ -13,8 +13,9 @@ import { readEventPage, type UpdatePage } from "./watch-event.ts";
 /** At this interval, in ms, the client checks the server that runs its watches: it asks how old the server's data is. */
 const checkEveryMs = 500;
 /**
- * If a server fails this many health checks in a row, the watches move to another server. The client counts checks instead
- * of measuring time. Otherwise it would blame a healthy server after its own process was suspended.
+ * If a server fails this many health checks in a row, the watches move to another server. The limit is a count and not a
+ * duration, because the client's own process may be suspended for a while. A healthy server would then seem to have been
+ * silent for too long.
  */
 const badChecksMax = 3;
 /**
@@ -24,9 +25,12 @@ const badChecksMax = 3;
 const ageMsMax = 1_000;
 /** The timeout of a request, in ms. It is long, because on a slow network a large watch event can delay the reply. */
 const requestMs = 120_000;
-/** At most this many requests may wait for a reply. Further commands, such as "open a watch", are sent later in batches. */
+/**
+ * At most this many requests may be waiting for a reply. At the limit, further watch commands (such as "open") are queued,
+ * and are sent in batches when replies arrive.
+ */
 const requestsMax = 4;
-/** Watch commands are batched into one request until it reaches this many bytes. */
+/** The client packs several commands, such as "open a watch", into one request until the request has this many bytes. */
 const requestBytes = 64 * 1024;
 
 export type Notice =
@@ -39,7 +43,10 @@ export interface WatchConnectionOwner {
   notice(notice: Notice): void;
   /** Called after each successful health check: the server answers, and is in contact with the leader. */
   works(): void;
-  /** Called when the connection has failed; the owner must close it. `isForeign`: the server belongs to another cluster. */
+  /**
+   * Called when the connection has failed. The owner must then close it. `isForeign` is true if the server belongs to
+   * another cluster.
+   */
   failed(reason: string, isForeign: boolean): void;
   /** Called when the server has refused the login; the owner must close the connection. */
   denied(failure: Failure): void;
@@ -155,7 +162,7 @@ export class WatchConnection {
     this.#timer = undefined;
     if (!this.#owner?.hasWatches()) return;
     this.#timer = this.#clock.after(checkEveryMs, this.#check);
-    // Skip the health check while connecting, which has its own timeout.
+    // Skip the health check while the connection is being set up. The connection attempt has its own timeout.
     if (!this.#end.isConnected) return;
     const { isReady } = this.#end;
     this.#badChecks = isReady && this.#isFresh ? 0 : this.#badChecks + 1;

@@ -49,8 +49,9 @@ export interface WatchUpdate {
 }
 
 /**
- * One batch of watch events, with one update per revision. The server has now sent all events up to revision `upTo`. A large
- * revision can span several pages: if an update's revision is above `upTo`, more of its events may follow.
+ * One batch of watch events, with one update per revision. With this page, the server has sent all events up to revision
+ * `upTo`. A revision with many events can span several pages. So an update with a revision above `upTo` may be incomplete,
+ * and continue in the next page.
  */
 export interface UpdatePage {
   readonly updates: readonly WatchUpdate[];
@@ -58,8 +59,10 @@ export interface UpdatePage {
 }
 
 /**
- * Decodes a page of events. Throws DecodeError. Copies all keys, and all values that are much smaller than the receive
- * buffer, because a view into that buffer would keep the whole buffer in memory.
+ * Decodes a page of events. Throws DecodeError if the page is malformed.
+ *
+ * The result contains copies of the keys, because even a small view would keep the whole receive buffer in memory. A value
+ * is copied, too, if it is much smaller than that buffer.
  */
 export function readEventPage(payload: ByteReader): UpdatePage {
   const { upTo, events } = decodeEventPage(payload);

@@ -13,9 +13,9 @@ export interface FollowOptions extends GivenRange {
   /** If true, each event includes the key's record from before the change, as `event.previous`. */
   readonly previous?: boolean;
   /**
-   * If true, the watch also reports new revisions when only other keys change: it yields an empty update within about
-   * 5 seconds. Use this if you save the last revision to resume the watch later. The servers discard old revisions,
-   * so the saved one must stay recent.
+   * If true, the watch reports progress even when only unwatched keys change: within about 5 seconds, it yields an empty
+   * update with the new revision. Use this if you save the last revision in order to resume the watch later. The saved
+   * revision must stay recent, because the servers discard old revisions.
    */
   readonly progress?: boolean;
   /**

@@ -20,8 +20,8 @@ export function keptValue(value: Bytes, source: Bytes): Bytes {
 }
 
 /**
- * Reads a byte string. Returns a copy, because a view would keep the whole receive buffer in memory. Returns a view only for
- * a large string that fills at least half of that buffer.
+ * Reads a byte string. Normally returns a copy, because a view would keep the whole receive buffer in memory. A large string
+ * that fills at least half of that buffer is returned as a view instead.
  */
 export function readKept(payload: ByteReader): Bytes {
   const { source } = payload;
@@ -43,8 +43,8 @@ export function readRecord(payload: ByteReader, { wallMs }: AnswerHead): KeyReco
 }
 
 /**
- * Returns `record` with a copy of its value, because a view would keep the whole receive buffer (`source`) in memory. A
- * large value that fills at least half of that buffer is not copied.
+ * Returns `record` with a copy of its value. The original value is a view into the receive buffer `source`, and would keep
+ * that whole buffer in memory. A large value that fills at least half of the buffer is not copied.
  */
 export function keptRecord(record: KeyRecord, source: Bytes): KeyRecord {
   return { ...record, value: keptValue(record.value, source) };

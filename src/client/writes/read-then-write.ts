@@ -148,9 +148,9 @@ export class ReadThenWrite {
     if (operations === undefined) return undefined;
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
-    // Do not add an `else` branch that reads the key's new value: the transaction's result could become large. The servers
-    // keep only small results to answer retries. So if the reply were lost, a retry could not find out whether the write
-    // happened.
+    // The transaction has no `else` branch on purpose. Such a branch could return the key's new value after a conflict, but
+    // that would make the result large. The servers keep only small results to answer retries. So after a lost reply, a
+    // retry could not find out whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,
@@ -160,7 +160,8 @@ export class ReadThenWrite {
   }
 
   /**
-   * Backs off for a pseudo-random time of at most `mostMs`, so that clients that conflict on a key do not retry together.
+   * Waits for a pseudo-random time of at most `mostMs`, so that clients that conflict on a key do not all retry at the same
+   * moment.
    */
   #pause(name: string, mostMs: number, { signal, timeoutMs }: TimedOptions): Promise<void> {
     const { clock, newName } = this.#options;
@@ -192,8 +193,8 @@ export function exactText(value: Bytes): string {
 }
 
 /**
- * Varies the pauses between retries. Each pause is a fraction of the longest allowed pause. The next fraction is
- * `(fraction + goldenRatio) % 1`. This spreads the fractions evenly: 0.62, 0.24, 0.85, 0.47, ...
+ * The step by which the pause between retries varies. Each pause is a fraction of the longest allowed pause, and the next
+ * fraction is `(fraction + goldenRatio) % 1`. This spreads the fractions evenly between 0 and 1: 0.62, 0.24, 0.85, 0.47, ...
  */
 const goldenRatio = 0.618034;
 

@@ -40,8 +40,9 @@ export interface Write extends Linked<Write> {
 export interface Session {
   readonly name: string;
   /**
-   * When the session began, in ms on the cluster's lease clock. Undefined until the first write is encoded. If no server has
-   * reported the time yet, this is 0. The leader then refuses the session, and replies with the right time.
+   * When the session began, in ms on the cluster's lease clock. Undefined until the session's first write is encoded. If no
+   * server has reported the time by then, the client uses 0. The leader then refuses the session, and replies with the right
+   * time.
    */
   bornMs: number | undefined;
   nextSequence: number;

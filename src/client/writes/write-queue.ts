@@ -18,7 +18,10 @@ import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, sizeOf } from "./change.ts";
 import { Attempt, type Sender, type Session, type Write } from "./write-attempt.ts";
 
-/** Lets the client estimate the cluster's time (its lease clock): it was `timeMs` at the local monotonic time `atMs`. */
+/**
+ * One reading of the cluster's lease clock: it showed `timeMs` when the client's monotonic clock showed `atMs`. The client
+ * estimates the cluster's current time from this.
+ */
 interface LeaseTimeReading {
   readonly timeMs: number;
   readonly atMs: number;
@@ -50,8 +53,9 @@ export interface WriteQueueOptions {
 export class WriteQueue {
   readonly #options: WriteQueueOptions;
   /**
-   * The pending writes, in call order. They may belong to several sessions, one session after the other. Writes that were
-   * never sent come last. The servers keep the order only within a session, so only the first session's writes are sent.
+   * The pending writes, in call order. Writes that were never sent come last. The queue may hold the writes of several
+   * sessions, one session after the other. Only the writes of the first session are sent, because the servers guarantee the
+   * order only within a session.
    */
   readonly #queue = new LinkedList<Write>();
   /**
@@ -68,18 +72,20 @@ export class WriteQueue {
    */
   #leaderTime: LeaseTimeReading | undefined;
   /**
-   * The latest reading of the cluster's clock for leases, as reported by a server. A new session needs a creation time on
-   * that clock. To estimate it, the client adds the time that has passed since the reading.
+   * The latest lease time that a server has reported. Lease time is the cluster's own clock. A new session needs its
+   * creation time on that clock. The client estimates it as the reported time plus the time that has passed since the
+   * report.
    */
   #newestTime: LeaseTimeReading | undefined;
   /** The number of sent writes that wait for a reply. It restarts at 0 when the queue begins to resend all writes. */
   #inFlight = 0;
   #inFlightBytes = 0;
   /**
-   * How many writes may be in flight now. A permanent refusal sets this limit to 1, and each answer raises it by 1.
+   * How many writes may be in flight now. The limit drops to 1 when the servers refuse a write with an error that cannot be
+   * retried. Each answered write raises it by 1 again.
    *
-   * A refused write leaves a gap in the sequence numbers, so the queue must resend all later writes. With a low limit, there
-   * is little to resend after the next refusal.
+   * A refused write leaves a gap in the session's sequence numbers, so the queue must resend all later writes. The low limit
+   * keeps that resending cheap if another write is refused.
    */
   #window = inFlightMax;
   #pause: Timer | undefined;
@@ -177,11 +183,12 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the start time for a new session. The servers compare it with the cluster's lease clock, so the client must
-   * estimate that clock. It takes a time that a server has reported, and adds the ms that have passed since then.
+   * Returns the start time for a new session, which is an estimate of the current time on the cluster's lease clock. The
+   * servers compare the start time with that clock. The estimate is a time that a server has reported, plus the ms that have
+   * passed since the report.
    *
-   * The reported time comes from the first of these that exists: the leader's `ErrSessionEnded` reply, the handshake on
-   * `end`, or the report that this method used last.
+   * The sources of the reported time, in order of preference: the leader's `ErrSessionEnded` reply, the handshake of the
+   * connection `end`, and the report that the previous call used.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
@@ -211,8 +218,8 @@ export class WriteQueue {
   }
 
   /**
-   * Returns the sequence number up to which the client will never retry the writes of `session`, or 0. The servers may
-   * discard the saved results of these writes.
+   * Returns the highest sequence number N such that the client will never retry writes 1 to N of `session`. Returns 0 if no
+   * such write is known. The servers may discard the saved results of these writes.
    */
   #acknowledged(session: Session): number {
     const oldest = this.#queue.first;
@@ -235,10 +242,11 @@ export class WriteQueue {
       return this.#pump();
     }
     if (attempt.wasEncoded && !reply.mayBeProposed) write.openAttempts--;
-    // Do not retry if this attempt belongs to an older round. A newer round has begun, and each round resends all writes.
+    // Each retry resends all queued writes and increments `#round`. If this attempt was sent before the latest retry, that
+    // retry already covers its write, so do not retry again.
     if (round !== this.#round) return;
-    // Error messages quote `#lastFailure`. An attempt with very little time can time out even on a healthy server. Such a
-    // timeout explains nothing, so record it only if no other failure is known.
+    // Remember this failure for error messages. Exception: if the attempt timed out and its timeout was very short, keep the
+    // earlier failure, if there is one. Such an attempt can time out even on a healthy server.
     const isTooShort = reply.isLate && attempt.timeoutMs <= lastMomentMs;
     if (!isTooShort || this.#lastFailure === noneAsked) this.#lastFailure = reply.text;
     if (reply.retryable) return this.#nextRound(attempt, reply);
@@ -285,9 +293,9 @@ export class WriteQueue {
     const couldNotOpen = write.sequence === 1;
     this.#renew(write.session!, write.sequence);
     if (!couldNotOpen) return;
-    // The leader has refused to open a new session because of the session's creation time. The client had estimated that
-    // time on the cluster's lease clock, so forget the estimate. If the refusal does not include the correct time,
-    // reconnect: the handshake includes it.
+    // The leader has refused to open the new session, because the session's creation time was wrong. That time was the
+    // client's estimate of the cluster's lease clock, so forget the estimate. If the refusal does not include the leader's
+    // time, reconnect to get the time from the handshake.
     this.#newestTime = undefined;
     if (timeMs === undefined) attempt.end.disconnect("the client needs the present lease time");
     this.#nextRound(attempt, failure);
@@ -315,14 +323,16 @@ export class WriteQueue {
   }
 
   /**
-   * Moves the writes of `session` with `sequence >= from` to a new session, in order. Drops a write if its promise is
-   * already rejected. Call this only if the servers have not applied these writes in the old session, and never will.
+   * Moves the writes of `session` with `sequence >= from` to a new session, in order. A write whose promise is already
+   * rejected is removed instead. Call this only if the servers have not applied these writes in the old session, and never
+   * will.
    */
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // The moved writes must be sent again. Sending continues at the cursor `#unsent`, so rewind it to the first moved write.
-    // If the cursor has not passed that write yet (`isUnsentBefore`), leave it unchanged.
+    // The loop below moves writes to a new session, so they must be sent again. `#unsent` points to the next write to send,
+    // so move it back to the first of these writes. If it has not passed that write yet (`isUnsentBefore`), leave it
+    // unchanged.
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;
@@ -345,8 +355,8 @@ export class WriteQueue {
   /**
    * Empties the queue if it holds only abandoned writes. The next write then opens a new session.
    *
-   * A write is abandoned when its caller already got the outcome `unknown`, for example after a timeout. The queue still
-   * resends such a write, but only because a gap in the sequence numbers would block later writes.
+   * A write is abandoned when its caller has already got the outcome `unknown`, for example after a timeout. The queue keeps
+   * resending such a write only for the sake of the writes behind it: a gap in the sequence numbers would block them.
    */
   #dropAbandoned(): void {
     if (this.#queue.first?.isAbandoned !== true) return;
@@ -412,8 +422,8 @@ function startAnew(write: Write): void {
 }
 
 /**
- * Whether the servers may have applied the write, or may still do so. Always false if the session's `bornMs` is 0: the
- * client opened that session without knowing the cluster's time, and the servers refuse all its writes.
+ * Whether the servers may have applied the write, or may still do so. Always false if the session's start time, `bornMs`, is
+ * 0. That value means that the client did not know the cluster's time, and the servers refuse all writes of such a session.
  */
 function mayBeApplied({ openAttempts, session }: Write): boolean {
   return openAttempts > 0 && session?.bornMs !== 0;
@@ -423,8 +433,8 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
 function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  // `ErrResultGone`: an earlier attempt applied the write, but the servers do not have its results any more. If the caller
-  // needs only the revision, this is a success.
+  // `ErrResultGone` means that an earlier attempt applied the write, but the servers no longer have its results. Treat this
+  // as a success if the caller needs only the revision.
   else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
     resolve(reply.revision);
   else reject(failureOf(name, reply.status, reply.reason));

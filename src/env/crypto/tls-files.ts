@@ -74,8 +74,8 @@ export class TlsFiles implements ReloadableTls {
     if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
     const authorities = this.context.authorities as readonly ParsedCertificate[];
     if (!authorities.some((authority) => x509.checkIssued(authority.x509))) return true;
-    // Check whether the certificate is revoked. Instead of parsing the revocation lists, search their bytes for its serial
-    // number. A false match is harmless: it only forces a reconnect.
+    // Check whether the certificate is revoked. Instead of parsing the revocation lists, search their bytes for the
+    // certificate's serial number. A false match is harmless: it only forces a reconnect.
     this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
     const digits = x509.serialNumber;
     return this.#revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex"));
@@ -161,8 +161,8 @@ export class TlsFiles implements ReloadableTls {
 }
 
 /**
- * Returns `source` if it is a file path, otherwise undefined. Anything that looks like PEM or long base64 is not treated as
- * a path, so that an error message cannot print a private key as a file name.
+ * Returns `source` if it is a file path, otherwise undefined. Text that looks like PEM or long base64 does not count as a
+ * path. Such text may be a private key, and error messages print paths.
  */
 function pathOf(source: string | Bytes | undefined): string | undefined {
   return typeof source === "string" && !/-----|\n|^[\w+/=]{150,}$/.test(source) ? source : undefined;

@@ -15,9 +15,9 @@ export interface Certificate {
   /** Whether the certificate may be used as a TLS server certificate. */
   readonly isForServers: boolean;
   /**
-   * Whether a cluster member may use the certificate as its own. The certificate must name a host, and list both extended
-   * key usages, serverAuth and clientAuth. A certificate that lists no usage is not accepted, because many tools create
-   * client certificates that way.
+   * Whether the certificate is valid for authenticating a cluster member. It must name a host, and list both extended key
+   * usages, serverAuth and clientAuth. A certificate that lists no usage does not qualify, because many tools create
+   * ordinary client certificates without one.
    */
   readonly isForMembers: boolean;
   /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */
@@ -47,15 +47,16 @@ export interface TlsContext {
   readonly authorities: readonly Certificate[];
 }
 
-/** A `TlsContext` that is replaced when its files change. */
+/** Holds the current `TlsContext`, and replaces it when the TLS files on disk change. */
 export interface ReloadableTls {
   /** The current TLS certificates and settings, to use for new connections. */
   readonly context: TlsContext;
   /** Calls `run` each time `context` has been replaced. */
   onChange(run: () => void): void;
   /**
-   * Whether a peer's certificate may have been revoked, or its CA removed, since the handshake. If so, close the
-   * connection. A false positive is harmless: the peer reconnects, and the new handshake verifies the certificate.
+   * Whether a peer's certificate may have become invalid since the handshake, because it was revoked or its CA was removed.
+   * If so, the caller must close the connection. A false positive is harmless: the peer reconnects, and the new handshake
+   * verifies the certificate.
    */
   isWithdrawn(certificate: Certificate): boolean;
 }
@@ -73,8 +74,8 @@ export interface HandshakeFailure {
 export const tlsStartBytes = 3;
 
 /**
- * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). A kvraft handshake never starts with these bytes:
- * they would announce a frame of over 65,536 bytes, which is too long for a handshake.
+ * Whether a connection's first bytes start a TLS handshake (1.0 to 1.3). A kvraft handshake cannot be mistaken for TLS: in
+ * kvraft's protocol, these bytes would mean a frame of over 65,536 bytes, which is too long for a handshake.
  */
 export function beginsTls(bytes: Bytes): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3 && bytes[2]! >= 1 && bytes[2]! <= 4;

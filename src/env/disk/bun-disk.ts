@@ -18,8 +18,9 @@ export class BunDisk implements Disk {
   createFolder(path: string, access?: "private"): void {
     const mode = access === "private" ? 0o700 : 0o777;
     const first = attempt("create the folder", path, () => fs.mkdirSync(path, { recursive: true, mode }));
-    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before that
-    // sync. The exception is an existing `path` with an unreadable parent, which probably belongs to another OS user.
+    // Sync the parent folder even if `path` already existed: the process that created `path` may have crashed before it
+    // synced the parent. Skip the sync only if `path` existed and the parent is unreadable. Such a parent probably belongs
+    // to another OS user.
     const parent = dirname(resolve(path));
     if (first === undefined && !isReadable(parent)) return;
     const highest = dirname(resolve(first ?? path));
@@ -84,8 +85,8 @@ export class BunDisk implements Disk {
   }
 
   remove(path: string, freeing: "now" | "soon" = "now"): void {
-    // The system frees a deleted file's space when its last descriptor is closed, and that is slow. So if `freeing` is
-    // "soon", keep the file open while deleting it, and then close it asynchronously.
+    // The system frees a deleted file's space when its last descriptor is closed, and that is slow. If `freeing` is "soon",
+    // move this work to the background: keep the file open while deleting it, and then close it asynchronously.
     const descriptor = freeing === "soon" ? openIfPossible(path) : undefined;
     try {
       attempt("remove", path, () => fs.rmSync(path, { force: true }));
@@ -166,8 +167,9 @@ class BunFile implements DiskFile {
   beginSync(done: (error?: Error) => void): void {
     assert(!this.#isClosed, "a file is used before it is closed");
     this.#writesUnderWay++;
-    // The kernel reports a write error only once per file descriptor. If this call got the error on `#descriptor`, a
-    // concurrent `sync()` would miss it and wrongly succeed. So use the file's second descriptor, `#durable`, if it has one.
+    // Sync through the file's second descriptor, `#durable`, if it has one. The kernel reports a write error only once per
+    // descriptor. If this call used `#descriptor` and received the error, a concurrent `sync()` would miss the error and
+    // wrongly succeed.
     fs.fdatasync(this.#durable ?? this.#descriptor, (error) => {
       this.#writeEnded();
       done(error ? failure("sync", this.#path, error) : undefined);

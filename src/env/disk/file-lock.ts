@@ -2,8 +2,9 @@
  * Locks a file for one process. The lock is an SQLite transaction (`begin exclusive`) on the file. The operating system
  * releases the lock when the process ends, also after a crash.
  *
- * Without write permission, SQLite opens a file read-only, and `begin exclusive` succeeds without locking anything. To catch
- * this, `lockFile` checks the file before locking, and afterwards verifies that a second connection is refused.
+ * If the process has no write permission for the file, SQLite opens it read-only, and `begin exclusive` succeeds without
+ * locking anything. To catch this, `lockFile` checks the file's permissions before locking, and afterwards verifies that a
+ * second connection cannot take the lock.
  */
 import { Database } from "bun:sqlite";
 import * as fs from "node:fs";
@@ -68,10 +69,11 @@ function beginExclusive(path: string): Database | undefined {
 }
 
 /**
- * Returns whether the lock works: a second connection to the file must be refused.
+ * Tests that the lock works: returns true if a second SQLite connection to the file cannot take the lock.
  *
- * This check must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
- * system drops all locks of the process on this file. SQLite keeps its descriptors open until the lock is released.
+ * This test must open the file through SQLite, not node:fs. When a process closes any descriptor of a file, the operating
+ * system drops all of that process's locks on the file. SQLite avoids this by keeping its descriptors open until the lock is
+ * released.
  */
 function excludesOthers(path: string): boolean {
   const probe = new Database(path, { readonly: true });

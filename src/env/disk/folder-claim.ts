@@ -1,9 +1,10 @@
 /**
- * A second lock for the folder of an embedded database. The file lock (file-lock.ts) alone is fragile: the OS releases it
- * when the process closes any descriptor of that file, for example while the application copies the folder.
+ * A second lock for the folder of an embedded database. The file lock (file-lock.ts) alone is not enough: the OS releases it
+ * when the process closes any descriptor of the lock file, for example while the application copies the folder.
  *
- * The second lock is a Linux abstract socket, named after the folder's device and inode. The socket has no file, and
- * closes when the owning thread exits. Processes in other network namespaces do not see it, so both locks are needed.
+ * The second lock is a Linux abstract socket, named after the folder's device and inode. The socket has no file, and closes
+ * when the owning thread exits. The file lock is still needed, because processes in other network namespaces do not see the
+ * socket.
  */
 import { statSync } from "node:fs";
 import { dirname } from "node:path";

@@ -4,7 +4,7 @@ import { KvraftError, messageOf } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { kindOf } from "./file-kind.ts";
 
-/** An open file whose path a user has given. */
+/** An open file whose path came from the person who runs kvraft, for example in a flag or a setting. */
 export interface GivenFile {
   readonly descriptor: number;
   /** The file's size in bytes when it was opened. 0 if the file is a pipe, such as the shell creates for `<(command)`. */

@@ -11,27 +11,27 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
  */
 const turnMsMax = 50;
 /**
- * In one turn of the event loop, a port may always accept this many connections, even if that takes longer than `turnMsMax`.
- * When a turn exceeds both limits, `BunAcceptor` reopens the port, which resets the waiting connections. Without this
- * minimum, that would happen to ordinary clients on a slow machine.
+ * `BunAcceptor` assumes a connection flood if, in one turn of the event loop, it has accepted at least this many connections
+ * and has spent more than `turnMsMax`. It then reopens the port, which resets the connections that are still waiting. With
+ * the time limit alone, a slow machine would reset ordinary clients.
  */
 const turnConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */
 const retryMs = 100;
 
 /**
- * A listening TCP port. A flood of connections cannot stop the event loop for long.
+ * A listening TCP port that keeps a flood of new connections from blocking the event loop for long.
  *
- * Bun 1.4.5 accepts connections until the kernel's queue is empty, and runs nothing else meanwhile. During a flood the queue
- * is never empty. Only closing the port ends Bun's loop. So when a turn has taken too long, this class closes the port and
- * opens it again at once. The kernel then resets the connections that still wait in its queue. Accepted connections stay
- * open.
+ * Bun 1.4.5 accepts connections in a loop until the kernel's queue is empty, and runs nothing else meanwhile. During a flood
+ * the queue is never empty, and only closing the port ends that loop. So when one turn of the event loop has taken too long,
+ * this class closes the port and opens it again at once. The kernel then resets the connections that still wait in its
+ * queue. Accepted connections stay open.
  */
 export class BunAcceptor implements Acceptor {
   readonly port: number;
   /**
-   * The IP address that this port listens on. The port is reopened with this address and not with the host name, because a
-   * DNS lookup would block the event loop.
+   * The IP address that this port listens on. `#reopen` uses it instead of the host name, because a DNS lookup would block
+   * the event loop.
    */
   readonly #ip: string;
   readonly #accept: (socket: Socket) => SocketHandler;
@@ -91,7 +91,10 @@ export class BunAcceptor implements Acceptor {
   }
 }
 
-/** Returns the IP address on which `listener` listens. Bun's types lack `getsockname`, which its node:net uses. */
+/**
+ * Returns the IP address on which `listener` listens. Calls `getsockname`, which Bun's type declarations omit. The method
+ * exists: Bun's own node:net module uses it.
+ */
 function ipOf(listener: TCPSocketListener<SocketEvents>): string {
   const name = { address: "" };
   assert(

@@ -62,11 +62,12 @@ function rawSocketOf(
 }
 
 /**
- * Returns an error code if this machine has no route to `address`, otherwise undefined. For TCP, Bun reports a missing route
- * as ECONNREFUSED. So this function connects a UDP socket, which sends nothing but fails without a route.
+ * Returns an error code if this machine has no route to `address`, otherwise undefined. It tests this by connecting a UDP
+ * socket, which sends nothing but fails without a route. A TCP socket cannot tell, because Bun reports a missing route as
+ * ECONNREFUSED.
  *
- * The test cannot detect a dead host on the local network, and need not. The kernel reports such a host only after three
- * seconds, and by then kvraft's TCP connection attempt has timed out.
+ * The test does not detect a dead host on the local network. That does not matter: the kernel reports such a host only after
+ * three seconds, and by then kvraft's TCP connection attempt has timed out.
  *
  * `address` must be an IP address, because Bun would block the event loop to resolve a name.
  */

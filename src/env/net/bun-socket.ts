@@ -41,7 +41,7 @@ export class BunSocket implements Socket {
   /** The callback for the result of the TLS handshake in progress. Undefined if there is none. */
   #handshakeEnded: ((isComplete: boolean, error: unknown) => void) | undefined = undefined;
   #handler: SocketHandler | undefined;
-  /** Whether `terminate` was called. After that the handler gets only `closed`. */
+  /** Whether `terminate` was called. After that, the only handler method that is still called is `closed`. */
   #isTerminated = false;
   /**
    * True during a call into the native socket (`#raw`). If the connection closes during that call, the `closed` callback is
@@ -76,8 +76,8 @@ export class BunSocket implements Socket {
     this.#isInside = true;
     const count = this.#raw.write(bytes, from, to - from);
     this.#isInside = false;
-    // A failed write means that the connection is broken. Resume the socket, because Bun fires no close event while a socket
-    // is paused.
+    // A failed write means that the connection is broken. Resume the socket so that its close event arrives: Bun does not
+    // fire that event while a socket is paused.
     if (count < 0 && !this.#isLost) {
       this.#isLost = true;
       this.#raw.resume();
@@ -113,8 +113,8 @@ export class BunSocket implements Socket {
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const rejectUnauthorized = !context.insecureSkipVerify;
     this.#handshakeEnded = (isComplete, error) => {
-      // If the certificate has the wrong host name, Bun reports a failed handshake, even when verification is off. So when
-      // verification is off, it is enough that the server's certificate has arrived.
+      // Bun reports a failed handshake if the certificate has the wrong host name, even when verification is off. To work
+      // around this, accept the connection if verification is off and the server's certificate has arrived.
       const isAccepted = rejectUnauthorized
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());

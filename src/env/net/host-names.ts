@@ -124,8 +124,8 @@ export class HostNames {
   }
 
   #ended(name: Name, code: string): void {
-    // These two codes say that the host has no addresses any more, so forget the old ones. Any other failure says
-    // nothing about the host, and the old addresses remain in use.
+    // These two codes mean that the host no longer has any address, so forget its cached addresses. Any other code means
+    // only that the lookup failed, so keep using the cached addresses.
     if (code === "ENOTFOUND" || code === "ENODATA") name.addresses = [];
     this.#failed(name, code);
   }

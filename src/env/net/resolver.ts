@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 /** The timeout of one DNS query, in ms. The lookup fails after `attemptsMax` attempts. */
 const answerMsMax = 1500;
 const attemptsMax = 2;
-/** Once a DNS lookup has IPv4 or IPv6 addresses, it waits at most this long (ms) for the other family. */
+/** When a DNS lookup has its IPv4 addresses, it waits at most this many ms for the IPv6 addresses, and vice versa. */
 const otherKindMs = 50;
 
 /** A lookup in progress. `addresses` rejects with an error that has a `code`, such as ENOTFOUND. */

@@ -10,8 +10,8 @@ const nextAddressMs = 100;
 const addressesMax = 4;
 
 /**
- * Ranks connection failures. If a host's IP addresses fail in different ways, the highest rank is reported. So `refused` is
- * reported only if every address that was tried refused the connection.
+ * The rank of each kind of connection failure. If a host's IP addresses fail in different ways, the failure with the highest
+ * rank is reported. So `refused` is reported only if every address that was tried refused the connection.
  */
 const certainty: Record<ConnectFailure, number> = { refused: 0, reset: 1, unreachable: 2 };
 

@@ -64,7 +64,10 @@ export class OpenTables {
 
 /** The largest number of table files that one thread keeps open. LevelDB has the same default. */
 const openTablesMax = 1000;
-/** This many file descriptors are reserved for connections and non-table files. Table files get a share of the rest. */
+/**
+ * The number of file descriptors that are reserved for connections and for files other than table files. Table files may use
+ * a part of the remaining descriptors.
+ */
 const otherDescriptors = 152;
 const openTablesMin = 8;
 

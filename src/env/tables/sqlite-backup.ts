@@ -168,8 +168,8 @@ export class SqliteBackupWriter {
   }
 
   /**
-   * Creates and locks the backup's temporary `.part` file. Returns false if another process took the file first. The caller
-   * should then retry, because that process may only have been cleaning up after an interrupted backup.
+   * Creates and locks the backup's temporary `.part` file. Returns false if another process created, locked or removed that
+   * file first. The caller should then retry: the other process may only be removing what an interrupted backup left behind.
    */
   #tryToBegin(): boolean {
     checkNewFile(this.#path);
@@ -408,8 +408,8 @@ function makePart(path: string): number | undefined {
  * Removes the `.part` file of an interrupted backup. Throws EXISTS if the file is not an unfinished backup, and LOCKED if
  * another process is writing it.
  *
- * Another process may have just created the file, so this function deletes it only while it holds the file's lock. If SQLite
- * cannot lock a damaged file, the function empties it. The next attempt can then lock and delete it.
+ * This function locks the file before it deletes it, because another process may have just created the file. If the file is
+ * too damaged for SQLite to lock, the function only truncates it to 0 bytes. The next call can then lock and delete it.
  */
 function removeLeftPart(path: string, status: fs.Stats): void {
   if (!status.isFile()) throw isNoPart(path);
@@ -450,7 +450,8 @@ function openIfThere(path: string): number | undefined {
 function tryToLock(database: Database): "locked" | "taken" | "damaged" {
   try {
     database.run(lockPatience);
-    // Keep SQLite's journal in memory. A concurrent backup to the same path would see a journal file and fail with EXISTS.
+    // Keep SQLite's journal in memory. If SQLite created a journal file, a concurrent backup to the same path would find
+    // that file and fail with EXISTS.
     database.run("PRAGMA journal_mode=MEMORY");
     database.run("BEGIN EXCLUSIVE");
     return "locked";
@@ -512,8 +513,8 @@ function inUse(path: string): KvraftError {
 }
 
 /**
- * Returns the URI with which SQLite opens a file that does not change. With `immutable=1` SQLite looks for no
- * journal and takes no lock.
+ * Returns an SQLite URI that opens the file at `path` as immutable. SQLite then assumes that the file does not change, so it
+ * looks for no journal and takes no lock.
  */
 function immutableUri(path: string): string {
   const encoded = path.split("/").map(encodeURIComponent).join("/");

@@ -33,7 +33,10 @@ const levelsMax = 5;
 const wholePayloadMax = pageBytes - 35;
 /** When a row spills onto overflow pages, SQLite keeps at least this many of its bytes in the leaf page. */
 const cutPayloadMin = Math.floor(((pageBytes - 12) * 32) / 255) - 23;
-/** How many bytes of payload fit into an SQLite overflow page. The page begins with the 4-byte number of the next one. */
+/**
+ * The number of payload bytes in an SQLite overflow page: the whole page, except its first 4 bytes, which hold the number of
+ * the next page.
+ */
 const furtherBytes = pageBytes - 4;
 /** The most SQLite overflow pages to read in one system call. Small enough for the buffer to fit in the CPU cache. */
 const overflowPagesMax = 32;
@@ -78,8 +81,8 @@ export class SqliteBlocks {
     const leaves = this.#leaves;
     const lastBlocks = this.#lastBlocks;
     const page = leaves[leaf]!;
-    // Count how many of the wanted blocks lie on consecutive pages, one block per page, to fetch them with a single read.
-    // This is the usual layout.
+    // Usually each block has its own page, and consecutive blocks are on consecutive pages. Count how many of the wanted
+    // blocks are stored like this, so that a single read can fetch them all.
     let count = 1;
     while (
       count < most &&
@@ -244,7 +247,10 @@ interface Leaves {
   readonly lastBlocks: number[];
 }
 
-/** The value in `lastBlocks` for the rightmost page of a B-tree level. SQLite stores no upper bound for that page. */
+/**
+ * The value in `lastBlocks` that means "no upper bound". It is used for the rightmost page at each depth of the B-tree,
+ * because SQLite stores no highest block number for that page.
+ */
 const noLastBlock = 0xffff_ffff;
 
 /** A cursor that decodes the integers in a cell (one entry of an SQLite B-tree page), from the offset `at` on. */

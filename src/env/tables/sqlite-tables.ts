@@ -29,7 +29,10 @@ import {
 
 /** The size (KiB) of SQLite's page cache while it builds a table file. */
 const builderCacheKib = 512;
-/** A new table file is synced each time it grows by this many bytes. One huge sync could stall the Raft log's writes. */
+/**
+ * A new table file is synced each time it has grown by this many bytes. This avoids one huge sync at the end, which could
+ * stall the Raft log's writes.
+ */
 const syncEveryBytes = 1024 * 1024;
 /**
  * Each time a thread has read this many bytes from table files, it requests a garbage collection. The read buffers are

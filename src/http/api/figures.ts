@@ -3,7 +3,10 @@ import { fromUtf8 } from "../../lib/bytes.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import type { Figures, HttpHost } from "../http-host.ts";
 
-/** Sums the request statistics of all reachable members, because this node may be a follower that gets few requests. */
+/**
+ * Sums the request statistics of all reachable members. This node's own statistics would not show the cluster's load,
+ * because a follower may get few requests.
+ */
 export async function figuresOfCluster({
   gateway,
   monitor,

@@ -53,7 +53,7 @@ export const keyRoutes: readonly Route[] = [
   },
 ];
 
-/** Returns the lowest key above `key`. */
+/** Returns the smallest key that sorts after `key`, which is `key` followed by a zero byte. */
 export function keyAfter(key: Bytes): Bytes {
   return concatBytes([key, Uint8Array.of(0)]);
 }
@@ -93,9 +93,9 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // A put that creates the key gets HTTP status 201, so this nested transaction tests whether the key is new. Asking the put
-  // for the key's previous record would tell that too. But the servers keep each result for retries, and a result with a
-  // record may be too large to keep.
+  // A put that creates the key must get HTTP status 201. This nested transaction only tests whether the key is new. The put
+  // could instead return the key's previous record. But the servers store each result in order to answer retries, and a
+  // result that contains a record may be too large to store.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client
@@ -106,7 +106,7 @@ async function put(call: ApiCall): Promise<HttpResponse> {
     if (!done.isTrue) throw conditionFalse(done.revision);
     return written(done.revision, done.results[0].isTrue ? 201 : 200);
   } catch (error) {
-    // Testing whether the key is new needs read permission. For a user who may only write, fall back to a plain put.
+    // The `isNew` test above needs read permission. If the user has only write permission, retry as a plain put.
     if (
       !(error instanceof KVError && error.code === "ErrPermission") ||
       error.outcome !== "refused" ||

@@ -83,14 +83,17 @@ function noLease(): never {
 }
 
 /**
- * `listLocks` examines at most this many leases, because a lease can cost two reads: one for its keys, and one for the queue
- * of its lock.
+ * `listLocks` examines at most this many leases. Each lease can cost two reads: one to list its keys, and one to list the
+ * holder and the waiters of its lock.
  */
 const searchedLeasesMax = 1_000;
 /** The length of the suffix after the name in a lock's key: a slash and 16 hex digits (client/lock/lock-queue.ts). */
 const suffixBytes = 17;
 
-/** Lists the locks with their holders and waiters. A leased key belongs to a lock if it ends in "/" and 16 hex digits. */
+/**
+ * Lists the locks with their holders and waiters. It finds them among the keys that have a lease: such a key belongs to a
+ * lock if it ends in "/" and 16 hex digits.
+ */
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
   const seen = new Set<string>();

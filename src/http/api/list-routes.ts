@@ -58,7 +58,10 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   );
 }
 
-/** Fills `page` with the requested key range, read at a single revision. `next` is the first key that did not fit. */
+/**
+ * Fills `page` with the keys of the requested range, all read at the same revision. In the result, `next` is the first key
+ * that did not fit into the page.
+ */
 async function readRange(
   { client, given }: ApiCall,
   page: ListPage<ScannedRecord | Bytes>,

@@ -36,7 +36,10 @@ export interface Route {
   readonly responses: Readonly<Record<number, SchemaName | `${string}/${string}` | "">>;
   /** Whether the route needs no login, and changes nothing. */
   readonly isPublic?: true;
-  /** Which concurrency limit in `connectionShares` applies to this route. Default: "requests". */
+  /**
+   * The kind of work that a request to this route counts as. Each kind may use only a share of the HTTP connections
+   * (`connectionShares`). Default: "requests".
+   */
   readonly counts?: Counted;
   /** The kind under which the metrics count a request. Only routes that read or write keys have one. */
   readonly kind?: "get" | "range" | "put" | "delete" | "propose";

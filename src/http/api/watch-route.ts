@@ -30,7 +30,10 @@ export const watchRoute: Route = {
   answer: (call) => new EventStream(call).start(),
 };
 
-/** Caches the encoded bytes of updates with exactly one event. Streams that watch the same keys share these bytes. */
+/**
+ * Caches the encoded bytes of each watch update that has exactly one event. All streams that send the same update then share
+ * these bytes.
+ */
 const encoded = new WeakMap<WatchUpdate, Bytes>();
 
 class EventStream {
@@ -73,9 +76,9 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // A progress event normally has its revision as its id. But a lagging server may report a revision from before the start
-    // of this stream. Then use the start (`firstId`) as the id. A client resumes from the last id after a reconnect, so an
-    // older id would repeat events.
+    // Formats a progress event. After a reconnect, a client resumes from the last id that it received, so an id must never
+    // lie before the start of this stream: the client would get events twice. The id is normally the revision. If a lagging
+    // server reports a revision from before the start, use the start (`firstId`) instead.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

@@ -3,8 +3,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 const empty: Buffer = Buffer.alloc(0);
 
 /**
- * A first-in, first-out queue of bytes. It keeps them in one buffer, which grows by doubling, so a small push needs no
- * buffer of its own. The queue never overwrites bytes, so the result of `take` stays valid.
+ * A first-in, first-out queue of bytes. All bytes are in one buffer, which doubles in size when it is full. So a small push
+ * usually allocates nothing. The queue never overwrites bytes, so the result of `take` stays valid.
  */
 export class ByteQueue {
   #buffer = empty;

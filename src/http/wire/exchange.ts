@@ -78,7 +78,10 @@ export class Exchange {
     return this.#head;
   }
 
-  /** Reads the request's body. Check the request before this call, so that a refused request uses no memory for its body. */
+  /**
+   * Reads the request's body. Decide whether to refuse the request before you call this, so that no memory is spent on the
+   * body of a refused request.
+   */
   async readBody(bytesMax: number): Promise<Bytes> {
     const { bodyBytes, headers, isOld } = this.#head!;
     const body = new ByteQueue();
@@ -121,8 +124,9 @@ export class Exchange {
   }
 
   /**
-   * Waits until the headers are sent, and then writes a large body. Without the wait, the stream would copy the body into
-   * its buffer, and the memory limit would count only one of the two copies.
+   * Writes a large body without copying it. The stream copies new bytes unless its buffer is empty, so this method first
+   * waits until the headers are sent. A copy would keep the body in memory twice, and the memory limit would count it only
+   * once.
    */
   async #writeLarge(body: Bytes): Promise<void> {
     this.hold(body.length);

@@ -28,7 +28,10 @@ export interface HttpListenerOptions {
   readonly log: (level: "error" | "warn", line: string) => void;
 }
 
-/** Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws as `Net.listen` does. */
+/**
+ * Serves HTTP/1.1 on a port. Each connection runs one request at a time. The constructor throws the same errors as
+ * `Net.listen`.
+ */
 export class HttpListener implements StreamOwner {
   readonly clock: Clock;
   readonly held: HeldBytes;
@@ -38,8 +41,8 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * The number of garbage collections still to force, one per call of `#closeOverdue`. It is set each time the connections
-   * have freed a lot of memory.
+   * How many more garbage collections to force. Each call of `#closeOverdue` forces one. The count is refilled each time the
+   * connections have freed a lot of memory.
    */
   #collections = 0;
   #isClosing = false;
@@ -95,8 +98,8 @@ export class HttpListener implements StreamOwner {
   }
 
   /**
-   * Called at the connection limit. Closes the connection that has waited longest for its client, so that idle connections
-   * cannot keep new clients out.
+   * Called when the connection limit is reached. Closes the connection that has waited longest for its client to send or
+   * read data, so that idle connections cannot keep new clients out.
    */
   #makeRoom(newest: SocketStream): void {
     let quietest = newest;

@@ -11,7 +11,8 @@ export interface HttpResponse {
 
 /**
  * A function that streams a response body by calling `write`. `write` resolves when the client is ready for more, and
- * rejects after a disconnect. If the function rejects, the connection is aborted to show that the body is incomplete.
+ * rejects after a disconnect. If the `BodyStream` itself rejects, the connection is aborted, so that the client can tell
+ * that the body is incomplete.
  */
 export type BodyStream = (write: (bytes: Bytes) => Promise<void>) => Promise<void>;
 

@@ -86,8 +86,8 @@ export class SocketStream implements SocketHandler, Holder {
   }
 
   /**
-   * Tells the stream that the current request uses `bytes` of memory, in addition to the stream's own buffers. Throws
-   * ClientGone if the stream is closed.
+   * Sets how many bytes of memory the current request uses. They count towards the stream's memory use (`heldBytes`),
+   * together with the stream's own buffers. Throws ClientGone if the stream is closed.
    */
   hold(bytes: number): void {
     this.#requestBytes = bytes;

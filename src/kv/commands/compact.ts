@@ -10,7 +10,10 @@ import type { Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import type { State } from "../state.ts";
 
-/** Makes a revision the oldest one that can be read. The store may then free the space of older values and events. */
+/**
+ * Compacts the history: `revision` becomes the oldest revision that can be read. The store may then free the space of older
+ * values and events.
+ */
 export class CompactCommand extends CommandHead {
   readonly type = "compact";
   readonly revision: number;

@@ -1,6 +1,6 @@
 /**
- * The encoding and execution of the `level` command. Its body is the new feature level, a u16. Only a leader proposes this
- * command, so it belongs to no client session.
+ * The encoding and execution of the `level` command. Its body is the new feature level, a u16. The command belongs to no
+ * client session, because it comes from the leader itself, not from a client.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";

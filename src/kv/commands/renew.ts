@@ -64,8 +64,8 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
 }
 
 /**
- * Applies a `renew` command. `step` does nothing, and `finish` renews all the leases. `finish` adds 1 to `finishSteps` for
- * each lease. The state machine uses that count to decide when to yield to the event loop.
+ * Applies a `renew` command. All leases are renewed in `finish`; `step` does nothing. `finishSteps` counts the leases, so
+ * that the state machine knows how much work was done and when to yield to the event loop.
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;

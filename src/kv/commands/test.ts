@@ -1,6 +1,6 @@
 /**
- * Tests use the `test` command to simulate an upgrade. It needs a feature level that no release has yet, so normal servers
- * refuse it. Its body is empty.
+ * Tests use the `test` command to simulate an upgrade. The command needs a feature level that no release supports yet, so
+ * normal servers refuse it. The body of the command is empty.
  */
 import { CommandHead } from "../command-head.ts";
 import { plainResult, type Result } from "../result.ts";

@@ -1,6 +1,6 @@
 /**
- * Changes users or roles. ../users/user-change.ts describes the encoded body. With the status ErrUsers, the payload of the
- * result is the reason, in UTF-8.
+ * The `users` command changes users or roles. ../users/user-change.ts describes its encoded body. If the result has the
+ * status ErrUsers, its payload is the error message, in UTF-8.
  */
 import { toUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";

@@ -21,11 +21,12 @@ export class ExpireExecution implements Execution {
   readonly #count: number;
   readonly #upToMs: number;
   /**
-   * The maximum number of rows of the expiry index that this command processes. Expired keys and expired leases share one
-   * work limit, `#count`. So this is half of `#count` if a lease has expired too, and all of `#count` otherwise.
+   * The maximum number of rows of the expiry index (keys with a time to live) that this command processes. Keys and leases
+   * share one work limit, `#count`. The keys get half of `#count` if an expired lease is also waiting, and otherwise all of
+   * it.
    */
   readonly #rowsMax: number;
-  /** Scans the index that lists keys by expiry time. Undefined if the index shows that no key is due yet. */
+  /** Iterates over the expiry index, which lists keys by expiry time. Undefined if no key can have expired yet. */
   readonly #iterator: StoreIterator | undefined;
   /** The rows of the expiry index that this command has processed. `finish` deletes them. */
   readonly #rows: Bytes[] = [];
@@ -54,8 +55,8 @@ export class ExpireExecution implements Execution {
     if (iterator === undefined) return true;
     const row = iterator.valid() ? iterator.key() : emptyBytes;
     if (row[0] !== expiryPrefix) return this.#stopAt(emptyBytes);
-    // Skip tombstones, and never stop the scan at one. All replicas must stop at the same row. But a tombstone may exist on
-    // only some of them, because each replica compacts its store at a different time.
+    // Skip tombstones, and never stop the scan at one, because all replicas must stop at the same row. Each replica compacts
+    // its store at a different time, so a tombstone may exist on one replica and be gone on another.
     if (!iterator.isDeleted()) {
       const isFull = this.#rows.length === this.#rowsMax || this.readBytes >= expireBytesMax;
       if (isFull || timeOfRow(row) > this.#upToMs) return this.#stopAt(row);

@@ -16,8 +16,8 @@ import type { Store } from "../store.ts";
 
 const keyOffset = 9;
 /**
- * The index rounds a key's expiry time down, by at most 1/16 of its remaining time to live. Repeated puts of the key then
- * often get the same rounded time, and need no additional index row.
+ * The expiry index rounds a key's expiry time down, by at most the remaining time to live divided by this number. Repeated
+ * puts of the key then often get the same rounded time, so they need no new row in the index.
  */
 const spansPerTtl = 16;
 
@@ -34,8 +34,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * The position in the expiry index where the next scan starts, or empty if the index is empty. All earlier rows are
-   * deleted, so starting here avoids their tombstones. This position is part of the replicated state.
+   * The key of the expiry index at which the next scan for expired keys starts. It is empty if the index is empty. All rows
+   * before this key are deleted, so starting here skips their tombstones. This key is part of the replicated state.
    */
   get walkFrom(): Bytes {
     return this.#walkFrom;
@@ -62,8 +62,9 @@ export class ExpiryIndex {
   /**
    * Adds an index row for a key that expires at the wall time `expires`, which is `remainingMs` from now.
    *
-   * The row's time is rounded down, by at most `remainingMs` / 16, so that repeated puts of the key can share one row. The
-   * rounding also depends on the key's hash, so that the rows of many keys do not all become due at the same moment.
+   * The row holds the expiry time rounded down, by at most `remainingMs` / 16. Repeated puts of the key then often get the
+   * same time, and share one row. The key's hash shifts the points to which the time is rounded, so that the rows of many
+   * keys do not all get the same time.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];

@@ -20,16 +20,17 @@ import {
  */
 const rowRevisionsMax = 64;
 /**
- * A row of events (a batch under one store key) ends after clients have written about this many bytes of keys and values, or
- * after `rowMsMax`. Automatic compaction measures the size and age of the history in whole rows, so these limits keep it
- * precise. Limiting only the row's own size would not be enough, because a row lists the changed keys without their values.
+ * Events are stored in batches, called rows. A new row starts after clients have written about this many bytes of keys and
+ * values, or after `rowMsMax` ms. Automatic compaction measures the history's size and age in whole rows, so it would be
+ * imprecise if one row covered more. A limit on the row's own size is not enough: a row holds no values, so even a small row
+ * can stand for many written bytes.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
 /**
  * The approximate limit, in bytes, on the encoded size of one row of events. A row with a single event may be larger. A row
- * holds the changed keys, but not their values. The other limit, `rowChangesBytesMax`, is higher because it counts the
- * values too.
+ * holds the changed keys, but not their values, so this limit is lower than `rowChangesBytesMax`, which counts the values
+ * too.
  */
 export const rowBytesMax = 64 * 1024;
 
@@ -52,8 +53,9 @@ export interface HistoryListener {
   /** Called just before the history older than `revision` is discarded. */
   compacting(revision: number): void;
   /**
-   * Called after a snapshot has moved the store from `oldRevision` to the snapshot's revision. `changed` is not called for
-   * the skipped revisions. The listener must read their events from the store.
+   * Called after a Raft snapshot has replaced the store's content. `oldRevision` is the revision before that. `changed` is
+   * not called for the revisions between `oldRevision` and the snapshot, so the listener must read their events from the
+   * store.
    */
   replaced(oldRevision: number): void;
 }
@@ -69,8 +71,8 @@ export class EventLog {
   readonly #store: Store;
   readonly #clocks: Clocks;
   /**
-   * A buffer that collects the newest events in encoded form. They are written to the store together, as one row. The buffer
-   * is empty from the end of one row until the first event of the next.
+   * A buffer that collects the newest events in encoded form. They are written to the store together, under one key, as one
+   * "row". After a row is complete, the buffer is empty until the next event.
    */
   readonly #row = new ByteWriter(rowBytesMax);
   #place: RowPlace = { revision: 0, part: 0 };
@@ -79,8 +81,8 @@ export class EventLog {
   /** The number of revisions whose last event is in `#row`. The events of one large revision can span several rows. */
   #revisions = 0;
   /**
-   * The latest revision that has more than one event. Such a revision may be split across several rows. If a new row starts
-   * with this revision, it continues the previous row, and so gets the next `part` number.
+   * The latest revision that has more than one event. Its events may be split across several rows of the store. If a new row
+   * starts with this revision, that row is a continuation, and its `part` number is that of the previous row plus 1.
    */
   #unfinished = 0;
   #bytes = 0;
@@ -102,8 +104,8 @@ export class EventLog {
   }
 
   /**
-   * When a key last changed, in ms on the cluster's lease clock (replica/cluster-time.ts). Right after `load`, this is the
-   * time of the last command, even if that command changed no key.
+   * The time of the most recent change to any key, in ms on the cluster's lease clock (replica/cluster-time.ts). Right after
+   * `load`, this is the time of the last command, even if that command changed no key.
    */
   get lastChangeMs(): number {
     return this.#lastChangeMs;
@@ -141,8 +143,8 @@ export class EventLog {
   }
 
   /**
-   * Writes the newest row (batch of events) to the store, even if the row is not full yet. Does nothing if the row has not
-   * changed since it was saved. The store uses `revision` as the sequence number of this write.
+   * Writes the newest batch of events to the store, as one row, even if the batch is not full yet. Does nothing if the batch
+   * has not changed since it was last saved. The store uses `revision` as the sequence number of this write.
    */
   save(revision: number): void {
     if (this.#isSaved) return;
@@ -151,9 +153,9 @@ export class EventLog {
   }
 
   /**
-   * Estimates when `revision` was written, in ms on the cluster's lease clock. Events are stored in batches, and only the
-   * first event of a batch has a time. This method returns that time, so the real time may be later. Returns undefined if
-   * there are no events.
+   * Estimates when `revision` was written, in ms on the cluster's lease clock. Events are stored in batches, and a batch
+   * records only the time of its first event. This method returns the time of the revision's batch, so the real time may be
+   * later. Returns undefined if there are no events.
    */
   timeOf(revision: number): number | undefined {
     const iterator = newEventIterator(this.#store);

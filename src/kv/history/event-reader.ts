@@ -31,8 +31,8 @@ export interface EventRow {
 }
 
 /**
- * Returns an iterator over the stored events. The iterator returns tombstones too, instead of skipping them. Skipping to the
- * next live key could take seconds, because millions of deleted client keys may follow the last event.
+ * Returns an iterator over the stored events. The iterator stops at tombstones instead of skipping them. In the store,
+ * millions of deleted client keys may follow the last event, and skipping them all could take seconds.
  */
 export function newEventIterator(store: Store): StoreIterator {
   return store.newIterator({ showsDeletions: true, range: { start: eventsStart, end: eventsEnd } });
@@ -141,8 +141,8 @@ function seekBefore(iterator: StoreIterator, key: Bytes): void {
 }
 
 /**
- * Returns the batch of events at the iterator's position, or undefined if there is none. Also returns undefined for a batch
- * that was written after the iterator was created, because the iterator reports its key as deleted.
+ * Returns the batch of events at the iterator's position, or undefined if there is none. A batch that was written after the
+ * iterator was created appears to the iterator as a deleted key, so it also gives undefined.
  */
 function rowAt(iterator: StoreIterator): EventRow | undefined {
   const isRow = iterator.valid() && !iterator.isDeleted();

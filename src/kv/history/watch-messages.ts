@@ -5,7 +5,7 @@
  *     request   := head (rpc/request.ts), command*
  *     answer    := requests varint, notices varint         the reply's header says how stale the server's data is
  *     command   := 0 (open), id varint, from varint, selection
- *                | 1 (resume), id varint                   the server may send the next page with events
+ *                | 1 (resume), id varint                   allows the server to send the next page with events
  *                | 2 (progress), id varint                 asks for the notice `progress`
  *                | 3 (close), id varint
  *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records), range (key-range.ts)
@@ -17,14 +17,16 @@
  *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
  *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
  *
- * A page is a batch of events: see `EventPage`, which explains `upTo`. Watches that get the same page share one notice. The
- * first page of a watch has no events.
+ * A page is a batch of events. After a page, the watch has all its events up to and including the revision `upTo` (see
+ * `EventPage`). If several watches get the same page, one notice lists all their ids. The first page of a watch has no
+ * events.
  *
  * The notices of a connection are numbered from 1. An answer reports how many requests the server has received on the
  * connection, and how many notices it has sent. If the client's own counts differ, a frame was lost or repeated, and the
  * client resumes its watches on a new connection.
  *
- * Example, watch 1 opens for all changes of keys that begin with "a", from revision 5 on. Revision 7 deletes "ab".
+ * Example: the command opens watch 1 for all changes of keys that begin with "a", from revision 5 on. The content is a page
+ * which reports that revision 7 deleted "ab".
  *
  *     command 00 01 05 07 01 61 01 01 62
  *     content 00 01 01 07 01 07 02 61 62
@@ -47,7 +49,7 @@ export type WatchOrder =
   | { readonly type: "open"; readonly id: number; readonly from: number; readonly selection: Selection }
   | { readonly type: "resume" | "progress" | "close"; readonly id: number };
 
-/** A change of a key, with the records after and before it. */
+/** One change of a key. `record` is the key's record after the change, and `previous` is its record before the change. */
 export interface PageEvent {
   readonly kind: EventKind;
   readonly revision: number;
@@ -59,16 +61,16 @@ export interface PageEvent {
 export interface EventPage {
   readonly events: readonly PageEvent[];
   /**
-   * After this page, the watch has all its events up to and including this revision. The page may end with a part of a
-   * newer revision that did not fit. That revision continues on the next page.
+   * With this page, the watch has received all its events up to and including revision `upTo`. The page may also hold the
+   * first events of a newer revision that did not fit completely. The rest of them follow on the next page.
    */
   readonly upTo: number;
 }
 
 export const noticeType = { page: 0, progress: 1, end: 2 } as const;
 /**
- * The maximum number of watch commands (open, resume, progress, close) in one request. This many commands block the server
- * for about 1 ms.
+ * The maximum number of watch commands (open, resume, progress, close) in one request. Handling this many commands blocks
+ * the server for about 1 ms.
  */
 export const ordersMax = 512;
 /** The maximum number of watches per connection. It keeps one client from taking all the watches that a server allows. */

@@ -18,7 +18,7 @@ export class KeyFilter {
     return this.#counts !== undefined && this.#counts[placeOf(key)] !== 0;
   }
 
-  /** Adds a key to the filter (1) or removes it (-1). */
+  /** Adds `key` to the filter if `change` is 1, or removes it if `change` is -1. */
   count(key: Bytes, change: 1 | -1): void {
     this.#counts ??= new Uint8Array(counters);
     const at = placeOf(key);

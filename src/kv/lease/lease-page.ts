@@ -56,9 +56,9 @@ export function writeLeasePage(
 /**
  * Writes one page of the keys attached to a lease. `keys` must be sorted.
  *
- * The keys are passed in because scanning the store could leak a key name. The reply names the key where the next page
- * starts. A scan could stop at the tombstone of a key that is no longer attached to the lease, and the user may have no
- * permission to see that key.
+ * This function uses the list `keys` instead of scanning the store, because a scan could leak a key name. A scan also visits
+ * the tombstones of keys that are no longer attached to the lease. If it stopped at one, the reply would name that key as
+ * the start of the next page. The user may have no permission to see that key.
  */
 function writeKeysOfLease(
   output: ByteWriter,

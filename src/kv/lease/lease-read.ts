@@ -1,12 +1,16 @@
 /**
- * The requests that list leases or their keys. They are `RangeRead`s (../range-read.ts), and are answered in pages.
+ * The requests that list leases, or the keys attached to a lease. They are `RangeRead`s (../range-read.ts), and are answered
+ * in pages.
  *
- * - `leases` scans a range of lease ids. Each returned row is: the byte 1, id, ttlMs varint, remainingMs varint,
- *   keyCount varint.
- * - `lease-keys` scans attached keys. Its range bounds are a lease id followed by a key. It returns ordinary pages of keys.
+ * - `leases` scans a range of lease ids. Each returned row is: the byte 1, id, ttlMs varint, remainingMs varint, keyCount
+ *   varint.
+ * - `lease-keys` scans the keys attached to leases. Each bound of its range is a lease id followed by a key. It returns
+ *   ordinary pages of keys.
  *
- * Leases have no history, so each page shows the present state. A lease that exists during the whole read is on exactly one
- * page. Example, the row of a lease of 300 ms with 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.
+ * Leases have no history, so each page shows the state at the time when that page is read. A lease that exists from the
+ * first page to the last appears on exactly one page.
+ *
+ * Example, the row of a lease with a time to live of 300 ms, 100 ms left and two keys: 01 0123456789ABCDEF AC 02 64 02.
  */
 import { type Bytes, fromHex } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";

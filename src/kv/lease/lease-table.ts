@@ -34,8 +34,8 @@ class HeldLease implements Lease {
   keys: Set<string> | undefined;
   keyBytes = 0;
   /**
-   * Cached results of `hasOnlyKeysIn`, which permission checks use. In each result, `set` holds the keys that a user may
-   * access, and `outside` is the number of this lease's keys that are not in `set`.
+   * A cache for the permission check `hasOnlyKeysIn`, which tests whether a user may access all keys of this lease. In each
+   * element, `set` holds the keys that the user may access, and `outside` counts this lease's keys that are not in `set`.
    */
   checks: { readonly set: KeySet; outside: number }[] | undefined;
 
@@ -73,7 +73,7 @@ export class LeaseTable {
     return this.#byId.size;
   }
 
-  /** The sum of `keyBytes` over all leases. */
+  /** The estimated memory used by the keys of all leases, in bytes: the sum of each lease's `keyBytes`. */
   get attachedBytes(): number {
     return this.#attachedBytes;
   }
@@ -98,8 +98,8 @@ export class LeaseTable {
   }
 
   /**
-   * Whether all keys of a lease are in `set`. The result is cached and updated as keys come and go, so that repeated
-   * permission checks need not scan a large lease.
+   * Whether all keys of the lease `id` are in `set`. The result is cached, and updated when a key is attached or detached.
+   * So repeated permission checks do not have to scan a large lease.
    */
   hasOnlyKeysIn(id: string, set: KeySet): boolean {
     const lease = this.#byId.get(id);
@@ -169,7 +169,10 @@ export class LeaseTable {
     this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
   }
 
-  /** Detaches a key from its lease, if it has one. Every put calls this method, so it must not read the store. */
+  /**
+   * Detaches a key from its lease, if it has one. This method must be fast and must not read the store, because every put
+   * calls it.
+   */
   detach(key: Bytes, revision: number): void {
     if (!this.#filter.mayHave(key)) return;
     const name = nameOf(key);
@@ -204,8 +207,8 @@ export class LeaseTable {
 }
 
 /**
- * The maximum number of permission checks whose results a lease caches. One result says whether a user may read all keys of
- * the lease, or whether a user may write them all. The limit is high enough, because few users share a lease.
+ * The maximum number of permission checks that are cached per lease. Each check says whether one user may read (or write)
+ * all keys of the lease. A small cache is enough, because few users share a lease.
  */
 const checksMax = 8;
 

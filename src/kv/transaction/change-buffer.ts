@@ -27,7 +27,7 @@ export interface Change {
 }
 
 /**
- * One entry of the undo log. To roll back, `undoTo` makes `change` the buffered change of `key` again. `change` is undefined
+ * One entry of the undo log. `change` is the buffered change that `key` had before, which `undoTo` restores. It is undefined
  * if the transaction had not changed the key before.
  */
 interface Undo {
@@ -52,9 +52,10 @@ export class ChangeBuffer {
   #changesMade = 0;
 
   /**
-   * Scans use `deletedParts` to skip key ranges that hold only tombstones. All buffers of one transaction may share this
-   * object. A scan calls `passedDeletion` each time it skips a key that this buffer has deleted, so that the transaction can
-   * count that work.
+   * `deletedParts` lets scans skip key ranges that hold only tombstones. All buffers of one transaction may share it.
+   *
+   * `passedDeletion` is called each time a scan skips a key that this buffer has deleted, so that the transaction can count
+   * that work.
    */
   constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
     this.#store = store;
@@ -109,7 +110,8 @@ export class ChangeBuffer {
   delete(key: Bytes): void {
     const stored = userKey(key);
     const before = this.#find(stored);
-    // The caller guarantees that the key exists. So a key that is not in this buffer must be in the store.
+    // Find out whether the key existed before this transaction. The caller guarantees that it exists now. So if the
+    // transaction has not changed it yet (`before` is undefined), it must be in the store, and no lookup is needed.
     const isStored = before === undefined || (before.isStored ?? this.#read(stored) !== undefined);
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },

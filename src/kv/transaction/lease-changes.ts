@@ -6,7 +6,7 @@ import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax, leasesMax } from "../
 /** The state of a lease, including the pending changes of the running transaction. */
 interface ChangedLease {
   readonly exists: boolean;
-  /** If the running transaction has created this lease, this is the lease's time to live in ms. Otherwise it is 0. */
+  /** The lease's time to live in ms, if the running transaction has created the lease. Otherwise 0. */
   readonly grantedMs: number;
   readonly keyCount: number;
   readonly keyBytes: number;

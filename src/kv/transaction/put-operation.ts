@@ -19,8 +19,10 @@ import { checkTime } from "../command-head.ts";
 import { decodeTtl } from "../lease/lease-rows.ts";
 
 /**
- * When a key expires: `ttlMs` milliseconds after the transaction, at the wall time `atMs` (ms since 1970), or at its
- * existing expiry time ("keep"). A put with an `atMs` that has passed deletes the key.
+ * When a key expires:
+ * - `ttlMs`: this many ms after the transaction.
+ * - `atMs`: at this wall time, in ms since 1970. If the time has passed, the put deletes the key.
+ * - "keep": the key keeps its current expiry time.
  */
 export type Expiry = { readonly ttlMs: number } | { readonly atMs: number } | "keep";
 

@@ -57,9 +57,9 @@ function higher(one: Bytes, other: Bytes): Bytes {
 }
 
 /**
- * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. To avoid
- * scanning the same tombstones again, it records each long series of them in the cache `deleted`, and skips the series that
- * are already recorded there.
+ * Iterates over the store's keys from `start` on. The current key may be a tombstone, so check `isDeleted`. When the
+ * iterator passes many tombstones in a row, it records their key range in the cache `deleted`. It skips the ranges that are
+ * already in that cache, so the same tombstones are not scanned again.
  */
 export class StoredKeys {
   readonly #iterator: StoreIterator;

@@ -207,16 +207,15 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // If no key has an expiry, skip `getRecord`. This keeps old and new builds in agreement. The read counts towards
-    // `readBytesMax`, and old builds never do it. So it could make a transaction fail on new replicas but succeed on old
-    // ones. Once a key has an expiry, the read is safe: expiries need feature level 3, and at that level no such old replica
-    // is left.
+    // Skip `getRecord` if no key has an expiry, so that old and new builds get the same result. That read counts towards
+    // `readBytesMax`, and old builds never do it, so a transaction could fail on new replicas but succeed on old ones. If
+    // any key has an expiry, the read is safe: expiries need feature level 3, so the cluster has no such old builds left.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 
   /**
-   * Revokes a lease and deletes its keys. Each key counts towards the transaction's limit `visitedKeysMax`, but the lease
-   * itself does not. Otherwise a lease with exactly `visitedKeysMax` keys, which is allowed, could never be revoked.
+   * Revokes a lease and deletes its keys. Each key counts towards the transaction's limit `visitedKeysMax`. The lease itself
+   * does not count: a lease may have exactly `visitedKeysMax` keys, and it must be possible to revoke such a lease.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
@@ -318,8 +317,8 @@ export class TransactionSteps {
 }
 
 /**
- * Whether an operation that ended with `status` has failed. `status` must not be OK. For a get or a delete, a missing key is
- * a normal result.
+ * Whether an operation's `status` counts as a failure. Do not call this with OK. All other statuses are failures, except a
+ * missing key (ErrNoKey) in a get or a delete.
  */
 function hasFailed(operation: Operation, status: Status): boolean {
   return status !== "ErrNoKey" || (operation.type !== "get" && operation.type !== "delete");

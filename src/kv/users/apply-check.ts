@@ -19,8 +19,9 @@ export function isStillPermitted(users: Users, command: Command): boolean {
 }
 
 /**
- * Returns the answer to a retry of a command that was already applied. Normally the answer is the saved result, `kept`. It
- * is ErrResultGone if `kept` is a success that contains data, and the user no longer has the permission for the command.
+ * Returns the answer to a retry of a command that was already applied. Normally this is the saved result, `kept`. But if the
+ * user has since lost the permission for the command, a successful result that contains data is withheld, and the answer is
+ * ErrResultGone.
  */
 export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
@@ -28,10 +29,11 @@ export function resultForRetry(kept: Result, command: Command, rights: Rights): 
 }
 
 /**
- * Returns the ids of the users who may lose a permission through `change`. Omits a deleted user, who can send no commands.
+ * Returns the ids of the users who may lose a permission through `change`. A user whom `change` deletes is not included,
+ * because that user can send no more commands.
  *
- * The caller must erase the result data that these users' sessions keep for retries. Otherwise a user could retry an old
- * command, and get its saved result with data that the user may no longer read.
+ * Sessions keep the results of commands, to answer retries. The caller must erase the data in these users' kept results.
+ * Otherwise a user could retry an old command, and receive data that the user may no longer read.
  */
 export function principalsLosingRights(users: Users, change: UserChange): Set<number> {
   const losing = [...users.byName.values()].filter(({ name, roles }) => {

@@ -106,7 +106,8 @@ function changeRole(state: State, change: Exclude<ChangeWith<"role">, ChangeWith
   }
   if (role === undefined) return missing("role", name);
   if ("range" in change) return changePermission(state, role, change);
-  // Revoke the role from all users. Otherwise they would inherit any future role with the same name.
+  // Revoke the role from all users that have it. Otherwise, if a role with the same name were created later, they would get
+  // that role.
   for (const user of holdersOf(users, name)) users.put(withoutRole(user, name), revision);
   return void users.remove(role, revision);
 }

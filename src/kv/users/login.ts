@@ -11,7 +11,7 @@ export interface Login {
 }
 
 /**
- * The servers use this login for their own requests. Its user id (`principal`) is reserved. The id is the largest int32,
- * because a larger number would be slower to compare.
+ * The login that the servers use for their own requests. Its user id (`principal`) is reserved. The id is the largest int32,
+ * because JavaScript compares numbers above that more slowly.
  */
 export const clusterLogin: Login = { principal: 0x7fff_ffff, userGeneration: 0 };

@@ -42,7 +42,7 @@ export type Use = "read" | "write";
 export interface Rights {
   is(rank: Rank): boolean;
   mayUse(use: Use, keys: Bytes | KeyRange): boolean;
-  /** Whether the sender may use all keys that are attached to the lease now. */
+  /** Whether the sender may read or write (as `use` says) every key that is currently attached to the lease. */
   mayUseLease(use: Use, lease: string): boolean;
 }
 
@@ -157,8 +157,8 @@ function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
 }
 
 /**
- * Returns the lease id with which all keys of the range begin, or undefined if the range may cover several leases. The range
- * comes from a `leases` or `lease-keys` read, in which each key begins with a lease id.
+ * Returns the id of the one lease that the range covers, or undefined if the range may cover several leases. The range comes
+ * from a `leases` or `lease-keys` read, in which each key begins with a lease id.
  */
 export function onlyLeaseIn({ start, end }: KeyRange): string | undefined {
   if (start.length < leaseIdBytes) return undefined;

@@ -31,7 +31,10 @@ export type UserChange =
   | { readonly type: "delete-user"; readonly user: string }
   | { readonly type: "grant-role" | "revoke-role"; readonly user: string; readonly role: string }
   | { readonly type: "add-role" | "delete-role"; readonly role: string }
-  /** Adds `access` to a role's permission, or removes it. Affects only the permission with exactly the same key range. */
+  /**
+   * Grants or revokes a role's `access` to a key range. Changes only the role's permission for exactly that range, not
+   * permissions for overlapping ranges.
+   */
   | ({ readonly type: "grant-permission" | "revoke-permission"; readonly role: string } & Permission)
   /** Only servers may propose `add-signing-key` and `reset`. */
   | { readonly type: "add-signing-key"; readonly secret: Bytes }

@@ -22,7 +22,7 @@ export type Credential =
 export interface Grant {
   /** The user's name. While authentication is off, an unknown user stays anonymous, and the name is empty. */
   readonly name: string;
-  /** A token for further logins, on any node. Empty unless the credential was a password. */
+  /** A token with which the client can log in again, on any node. Empty unless this login used a password. */
   readonly token: string;
   /** The remaining lifetime, in ms, of the token that this login has issued or used. 0 if no token is involved. */
   readonly lifeMs: number;

@@ -6,6 +6,8 @@
  *     "ur" + name := permission*                                                (user-change.ts)
  *     "us"        := (madeAtMs varint, secret)*                                 the newest key first
  *
+ * "um" holds the metadata, "up" a user, "ur" a role, and "us" the signing keys.
+ *
  * `principal` is a user's number, and `generation` is the version of the user's password. A reset is an operator's command
  * that disables authentication. Its id is stored so that it is not applied twice.
  *
@@ -35,7 +37,7 @@ export interface User {
   readonly kind: "user";
   readonly name: string;
   readonly principal: number;
-  /** Grows by 1 with each new password. */
+  /** The version of the user's password. It grows by 1 with each new password, which invalidates older logins. */
   readonly generation: number;
   /** The hash of the password. Empty for a user without one. */
   readonly hash: string;

@@ -76,8 +76,8 @@ export function* checkStore(
 }
 
 /**
- * Runs `checkStore` to its end, and returns the damage found. A store that was repaired earlier may have lost writes, but
- * this function does not report that as damage.
+ * Runs `checkStore` to its end, and returns the damage found. An earlier repair of the store does not count as damage, even
+ * though the repair may have lost writes.
  */
 export function findingsOf(env: CheckEnv, folder: string): readonly Finding[] {
   const check = checkStore(env, folder, true);
@@ -206,8 +206,8 @@ function checkParts({ id, parts }: RunState, find: Find): void {
 }
 
 /**
- * Checks an unfinished merge. A merge moves keys in ascending order, so all keys left in the input runs must sort after the
- * last key of the output run.
+ * Checks an unfinished merge. A merge moves keys from the input runs to the output run in ascending order. So every key that
+ * is still in an input run must be greater than the last key of the output run.
  */
 function checkMerge(
   inputs: readonly number[],

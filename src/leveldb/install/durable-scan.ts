@@ -14,8 +14,8 @@ import { Merge, type MergeRules } from "../upkeep/merge.ts";
 import { RowChunkWriter } from "./row-chunk.ts";
 
 /**
- * One call of `read()` examines about this many rows at most, so that it does not block the event loop for long. A call
- * that hits this limit returns a short chunk, or an empty one if all examined rows were obsolete.
+ * One call of `read()` stops after it has examined about this many rows, so that it does not block the event loop for long.
+ * It then returns a short chunk. The chunk is empty if all examined rows were obsolete.
  */
 const versionsPerReadMax = 4096;
 /** A CORRUPTION error of a scan lists at most this many file names. */
@@ -74,8 +74,9 @@ export class DurableScan {
     closed: (scan: DurableScan) => void,
   ) {
     this.historyFloor = withHistory ? historyFloor : sequence;
-    // The scan merges all runs, so no older version of a key exists elsewhere, and tombstones can be dropped (`isBottom`).
-    // Without history, a `historyFloor` of Infinity makes the scan return only the newest version of each key.
+    // `isBottom` lets the scan drop tombstones. That is safe because the scan merges all table files, so no older version of
+    // a key exists elsewhere. If `withHistory` is false, a `historyFloor` of Infinity makes the scan return only the newest
+    // version of each key.
     this.#rules = { ...retention, isBottom: true, historyFloor: withHistory ? historyFloor : Infinity };
     this.applied = applied;
     this.sequence = sequence;
@@ -98,9 +99,11 @@ export class DurableScan {
   }
 
   /**
-   * Returns the next chunk (row-chunk.ts), or undefined at the end. The caller owns its memory. A chunk has at most
-   * `bytesMax` bytes, or one row that is larger. An empty chunk does not mean the end: more rows may follow. Throws
-   * CORRUPTION if a file is damaged, and CLOSED after `close`; after CORRUPTION only `close` may follow.
+   * Returns the next chunk of rows (row-chunk.ts), or undefined at the end. The caller owns the chunk's memory. A chunk has
+   * at most `bytesMax` bytes, unless it holds a single larger row. An empty chunk does not mean the end: more rows may
+   * follow.
+   *
+   * Throws CORRUPTION if a file is damaged. After that, call only `close`. Throws CLOSED if called after `close`.
    */
   read(bytesMax: number): Bytes | undefined {
     assert(bytesMax > 0, "bytesMax is more than 0");
@@ -150,8 +153,8 @@ export class DurableScan {
   }
 
   /**
-   * Calls `run`, and turns a DecodeError into a CORRUPTION error. The error lists files that this scan reads, because it is
-   * unknown which of them holds the damaged record.
+   * Calls `run`, and turns a DecodeError into a CORRUPTION error. The scan does not know which of its files holds the
+   * damaged record, so the error names several of them.
    */
   #decoding<T>(run: () => T): T {
     try {

@@ -42,9 +42,9 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which any received version of a key was overwritten. It must be above the new state's
-   * `historyFloor` (the oldest readable sequence number), or the install fails. Otherwise the received data would contain an
-   * old version that no read can ever see.
+   * The lowest sequence number of a received version that overwrites an older received version of the same key. Used to
+   * validate the data: the install fails unless this number is above the new state's `historyFloor` (the oldest readable
+   * sequence number). At or below the floor, no read could ever see the older version, so it should not have been sent.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;
@@ -91,8 +91,8 @@ export class InstallBuild {
   }
 
   /**
-   * Writes queued rows into files for about 4 ms. Returns undefined until `finish(state)` was called and all rows are
-   * written. Then returns that `state`.
+   * Writes queued rows into files, for about 4 ms per call. Once `finish(state)` has been called and all rows are written,
+   * returns that `state`. Until then, returns undefined.
    *
    * If a row is damaged, throws DecodeError. After that, call only `abandon`.
    */
@@ -107,7 +107,10 @@ export class InstallBuild {
     return undefined;
   }
 
-  /** Removes the file that is being written. The store removes the files that are complete. */
+  /**
+   * Cancels the build, and removes the file that is being written. The completed files are not removed here: the store
+   * removes them.
+   */
   abandon(): void {
     this.#writer.abandon();
   }

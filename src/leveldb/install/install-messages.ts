@@ -2,8 +2,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { Applied, TableFile } from "../manifest.ts";
 
 /**
- * Describes the new state in an install, which replaces the whole state of a store by the state of another store. The rows
- * of the new state are sent separately, in chunks.
+ * Describes the state that an install puts in place. An install replaces the whole state of a store with the state of
+ * another store. The rows of the new state are sent separately, in chunks.
  */
 export interface InstallState {
   /** The sequence number of the last write in the data being installed. */
@@ -11,8 +11,8 @@ export interface InstallState {
   /** The last Raft log entry whose writes are included in the data being installed. */
   readonly applied: Applied;
   /**
-   * The oldest sequence number at which the state can be read (`DurableScan.historyFloor`). Default: `sequence`, for a
-   * state without history.
+   * The oldest sequence number at which the installed data can be read (`DurableScan.historyFloor`). The default is
+   * `sequence`, which means that the data has no old versions.
    */
   readonly historyFloor?: number | undefined;
 }

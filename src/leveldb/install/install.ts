@@ -32,9 +32,9 @@ export interface InstallStore {
 }
 
 /**
- * Replaces the state of a store by the state of another one. The store keeps its old state, and works as before, until
- * the whole new state is durable. Then one new MANIFEST replaces the old one. After a crash the store has either the
- * whole old state or the whole new one.
+ * Replaces the whole state of a store by the state of another store. The store keeps its old state, and works as before,
+ * until the whole new state is durable. Then a new MANIFEST replaces the old MANIFEST. So after a crash, the store has
+ * either the whole old state or the whole new state.
  */
 export class Install {
   readonly number: number;

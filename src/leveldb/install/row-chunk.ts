@@ -4,16 +4,16 @@
  *     rows = row*
  *     row  = sequence:varint keyLength:varint recordLength:varint key record
  *
- * A row has the format of a row in a block (block.ts). Rows ascend by key, also across chunks.
- * A stream has one of two forms:
+ * A row has the same format as in a block of a table file (block.ts). Rows ascend by key, also across chunks. A stream has
+ * one of two forms:
  *
  * - **Without history**, there is one row for each key that exists, with its newest version.
- * - **With history**, there are also older versions and tombstones: all that a read at the history floor or above can
- *   see. The newest version of a key comes first. The oldest one is never a tombstone.
+ * - **With history**, there are also older versions and tombstones: all that are visible at the oldest readable sequence
+ *   number (the history floor) or later. The newest version of a key comes first. The oldest one is never a tombstone.
  *
- * The record (record.ts) contains the value, and the number of versions since the key was created. The receiver
- * therefore knows that number without having the older versions. Example: the key "k" with the value "hi", put once, at
- * sequence number 300:
+ * The record (record.ts) contains the value, and the number of versions since the key was created. So the receiver knows
+ * that number even if it does not get the older versions. Example: the key "k" with the value "hi", put once, at sequence
+ * number 300:
  *
  *     AC 02  01  07  6B  01 02 AC 02 01 68 69
  */

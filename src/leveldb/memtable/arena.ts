@@ -11,8 +11,8 @@ const chunkBytes = 1 << offsetBits;
 /** Size of an arena's first chunk. It is smaller than later chunks, so that a store with few writes uses little memory. */
 const firstChunkBytes = 16 * 1024;
 /**
- * Limits the bytes that are wasted at the end of a chunk. If an entry is larger than this and does not fit into the current
- * chunk, it gets its own chunk. Later entries still fill the current chunk.
+ * An entry larger than this gets its own chunk if it does not fit into the current chunk. Later entries then still fill the
+ * current chunk. This limits the space that stays unused at the end of a chunk.
  */
 const sharedBytesMax = chunkBytes / 8;
 export const chunksMax = 1 << (32 - offsetBits);
@@ -94,7 +94,7 @@ export class Arena {
     return this.#filling * chunkBytes + offset;
   }
 
-  /** Returns the memory to the pool. Requires that no thread uses it. */
+  /** Returns the memory to the pool. Call it only when no thread uses the memory any more. */
   release(): void {
     this.#pool.give(this.buffers());
     this.chunks.length = 0;

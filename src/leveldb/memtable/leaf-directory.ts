@@ -9,8 +9,9 @@ export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 
 /**
- * Speeds up the binary search over the leaves of a memtable's index. One array holds the start of each leaf's first key:
- * `directoryKeyBytes` bytes, padded with zeros. The array fits into the CPU cache, and most comparisons need nothing else.
+ * Speeds up the binary search over the leaves of a memtable's index. For each leaf, one shared array caches
+ * `directoryKeyBytes` bytes of the leaf's first key: the bytes after the common key prefix, padded with zeros. The array
+ * fits into the CPU cache, and most comparisons do not have to read the full key.
  */
 export class LeafDirectory {
   #words = new Uint32Array(keyWords);
@@ -40,7 +41,7 @@ export class LeafDirectory {
 
   /**
    * Compares the first key of `leaf` with the search key set by `lookFor`. Returns a negative number if the leaf's key is
-   * smaller, and a positive one if it is larger. Only the cached start of each key is compared, so after a result of 0 the
+   * smaller, and a positive one if it is larger. Only the cached bytes of the keys are compared, so if the result is 0, the
    * caller must compare the full keys.
    */
   compare(leaf: number): number {

@@ -24,8 +24,9 @@ const placeBytes = 3 * wordBytes;
 const slabBytes = leavesPerSlab * leafPlaces * placeBytes;
 
 /**
- * Several leaves of a memtable's index, allocated together. Later memtables reuse them. A leaf lists the addresses of
- * memtable entries. These lists are in shared memory, so that the worker thread can read them for a flush.
+ * A group of leaves of a memtable's index that are allocated together, and that later memtables reuse. Each leaf holds a
+ * list of the addresses of memtable entries. These lists are in shared memory, so that the worker thread can read them for a
+ * flush.
  */
 export class LeafSlab {
   readonly addresses: SharedArrayBuffer;
@@ -70,7 +71,10 @@ export class LeafPool {
     return this.#free.pop() ?? new LeafSlab(false);
   }
 
-  /** Keeps the full-size slabs for reuse, until the pool is full. No thread may still be using `slabs`. */
+  /**
+   * Adds `slabs` to the pool for reuse, until the pool is full. Skips slabs smaller than the standard size. Call this only
+   * when no thread uses `slabs` any more.
+   */
   give(slabs: readonly LeafSlab[]): void {
     for (const slab of slabs) {
       if (this.#free.length >= this.#slabsMax) return;

@@ -1,9 +1,9 @@
 /**
  * The sorted index of a memtable: the addresses of its entries, by key and then newest version first.
  *
- * It is a list of leaves with up to 256 entries each. One binary search finds the leaf, and a second one the entry. A
- * leaf caches eight bytes of each key, which decide most comparisons. The addresses are in shared memory, so that the
- * worker thread can flush the memtable without copying them.
+ * The index is a list of leaves with up to 256 entries each. One binary search finds the leaf, and a second one the entry. A
+ * leaf caches eight bytes of each key, so most comparisons do not need to read the whole key. The addresses are in shared
+ * memory, so that the worker thread can flush the memtable without copying them.
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";
@@ -11,7 +11,10 @@ import { directoryKeyBytes, LeafDirectory } from "./leaf-directory.ts";
 import { type Leaf, type LeafPool, LeafSlab, leafPlaces } from "./leaf-slab.ts";
 import type { EntryMemory } from "./memtable-entry.ts";
 
-/** A leaf stores this many bytes of each key beside the key's address. Most comparisons of keys need only these bytes. */
+/**
+ * A leaf of the index stores the address of each entry, and also a copy of this many bytes of the entry's key. Most key
+ * comparisons need only this copy, and do not have to read the entry.
+ */
 const headBytes = 8;
 
 /**
@@ -41,8 +44,8 @@ export class MemtableIndex {
   readonly #leaves: Leaf[] = [];
   readonly #directory = new LeafDirectory();
   /**
-   * The length of the common prefix of the leaves' first keys, not counting leaf 0. The search for a leaf skips this prefix
-   * when it compares keys.
+   * The length of the prefix that the first keys of all leaves have in common (leaf 0 is ignored). The search for a leaf
+   * skips this prefix when it compares keys.
    */
   #shared = Infinity;
   /** Number of leaves already taken from the newest slab (a group of leaves that are allocated together). */
@@ -62,15 +65,16 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of the newest version of `key` at or below `sequence`, or -1. The memtable numbers its writes, and
-   * the search ignores those after number `stamp`. Remembers the position for `insertFound` and `replaceFound`.
+   * Returns the address of the newest version of `key` whose sequence number is at most `sequence`, or -1 if there is none.
+   * A stamp is the number of a write in this memtable: the search also ignores versions with a stamp above `stamp`.
+   * Remembers the position where the search ended, for `insertFound` and `replaceFound`.
    */
   find(key: Bytes, stamp: number, sequence: number): number {
     this.#seek(key, stamp, sequence);
     const leaf = this.#leaves[this.#leaf]!;
     if (this.#place >= leaf.count) return this.#inNextLeaf(key);
-    // Reject most mismatches by comparing only the four key bytes that `leaf.high` caches. Reading the full key usually
-    // causes a CPU cache miss.
+    // `leaf.high` caches four bytes of each key. Compare these first, which rejects most wrong keys. Reading the full key is
+    // slower, because it usually causes a CPU cache miss.
     if (leaf.high[this.#place] !== headOf(key, leaf.shared, key.length)) return -1;
     const address = leaf.addresses[this.#place]!;
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
@@ -107,8 +111,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Replaces the newest version of a key by the entry at `address`. Must directly follow the `find` that returned that
-   * version.
+   * Replaces the newest version of a key with the entry at `address`. Call this directly after the `find` call that returned
+   * that version.
    */
   replaceFound(address: number): void {
     const leaf = this.#leaves[this.#leaf]!;
@@ -116,7 +120,10 @@ export class MemtableIndex {
     else this.#leaves[this.#leaf + 1]!.addresses[0] = address;
   }
 
-  /** Returns the address of the entry at a place in the index; -1 before the first and after the last place. */
+  /**
+   * Returns the address of the entry at the position `place` in the index. Returns -1 if `place` is before the first entry
+   * or after the last one.
+   */
   at(place: Place): number {
     const leaf = this.#leaves[place.leaf];
     if (leaf === undefined || place.place < 0 || place.place >= leaf.count) return -1;
@@ -174,7 +181,10 @@ export class MemtableIndex {
     return this.#memory.compareKey(address, key, 0) === 0 ? address : -1;
   }
 
-  /** If `place` is past the end of its leaf and a next leaf exists, returns the next leaf's start, otherwise `place`. */
+  /**
+   * Returns `place` unchanged, unless it is past the end of a leaf that is not the last one. In that case, returns the start
+   * of the next leaf.
+   */
   #normalized(place: Place): Place {
     if (place.place < this.#leaves[place.leaf]!.count || place.leaf + 1 >= this.#leaves.length) return place;
     return { leaf: place.leaf + 1, place: 0 };
@@ -239,11 +249,12 @@ export class MemtableIndex {
   }
 
   /**
-   * Whether the entry at `address` sorts before (`key`, `stamp`, `sequence`). For equal keys, it does if its stamp (the
-   * memtable's write counter) or its sequence number is higher.
+   * Whether the entry at `address` sorts before the position (`key`, `stamp`, `sequence`). Entries sort by key, and the
+   * versions of one key sort newest first. So if the keys are equal, the entry comes first if it has a higher stamp (the
+   * memtable's write counter) or a higher sequence number.
    *
-   * The comparison skips the first `from` bytes, which must be equal in both keys. A shorter key counts as padded with
-   * zeros.
+   * The comparison skips the first `from` bytes, which must be equal in both keys. For this requirement, a key shorter than
+   * `from` counts as padded with zeros.
    */
   #isBefore(address: number, key: Bytes, from: number, stamp: number, sequence: number): boolean {
     const order = this.#memory.compareKey(address, key, from);
@@ -264,8 +275,8 @@ export class MemtableIndex {
   }
 
   /**
-   * Updates the entry of `leaf` in `#directory`, which caches a part of each leaf's first key. Call it when the first key
-   * of `leaf` has changed.
+   * Updates the entry for `leaf` in `#directory`, which caches a few bytes of each leaf's first key. Call this after the
+   * first key of `leaf` has changed.
    */
   #noteFirst(leaf: number): void {
     if (leaf === 0) return;
@@ -299,8 +310,8 @@ export class MemtableIndex {
     for (const each of [leaf, added]) {
       const [first, last] = [each.addresses[0]!, each.addresses[each.count - 1]!];
       const shared = this.#memory.sharedWith(first, this.#memory.key(last), Infinity);
-      // After the split, the keys of a leaf may share a longer prefix. To change the prefix, `#share` must reread every key
-      // of the leaf. So change it only if it grows by at least two bytes.
+      // After the split, the keys of a leaf may share a longer prefix. Update the leaf's prefix only if it grows by at least
+      // two bytes, because the update is costly: `#share` rereads every key of the leaf.
       if (shared > each.shared + 1) this.#share(each, shared);
     }
     this.#leaves.splice(this.#leaf + 1, 0, added);

@@ -33,8 +33,8 @@ export interface MemtableParts {
 }
 
 /**
- * `MemtablePool` keeps this many bytes for indexes per byte that it keeps for keys and values. The ratio suits memtables
- * with small values.
+ * The size of the pool's memory for indexes, as a fraction of its memory for keys and values (see `MemtablePool`). This
+ * fraction suits memtables with small values.
  */
 const leavesPart = 1 / 4;
 
@@ -77,8 +77,8 @@ export class Memtable {
   #entries = 0;
   #stamp = 0;
   /**
-   * The stamp of each open iterator or snapshot, lowest first. A stamp is the value of this memtable's write counter when
-   * the reader was opened. The reader does not see later writes.
+   * One number (a stamp) for each open iterator or snapshot, lowest first. The stamp is the value that this memtable's write
+   * counter had when the iterator or snapshot was opened. Later writes are invisible to that iterator or snapshot.
    */
   readonly #pins: number[] = [];
   /** Scratch object for a key's metadata, reused by every put to avoid an allocation. */
@@ -146,8 +146,8 @@ export class Memtable {
   }
 
   /**
-   * Returns the address of the newest version of `key`, or -1. Ignores versions written after `pin` returned `stamp`,
-   * and versions with a sequence number above `sequence`.
+   * Returns the address of the newest version of `key`, or -1. `stamp` is a result of `pin()`: versions written after that
+   * call are ignored. Versions with a sequence number above `sequence` are ignored too.
    */
   find(key: Bytes, stamp = stampMax, sequence = Infinity): number {
     return this.index.find(key, stamp, sequence);
@@ -159,8 +159,8 @@ export class Memtable {
   }
 
   /**
-   * Preserves the current versions of all keys for an iterator or snapshot, until `unpin`. Returns the current value of the
-   * memtable's write counter. This value, the stamp, identifies the preserved state.
+   * Preserves the current versions of all keys for an iterator or snapshot, until `unpin` is called. Returns a stamp that
+   * identifies the preserved state. The stamp is the current value of the memtable's write counter.
    */
   pin(): number {
     this.#pins.push(this.#stamp);
@@ -168,8 +168,8 @@ export class Memtable {
   }
 
   /**
-   * Pins an already pinned state once more, for another reader, which must also call `unpin`. `stamp` is the number that
-   * `pin` returned for that state.
+   * Adds another reader to a state of the memtable that `pin` has already preserved. `stamp` is the number that `pin`
+   * returned. The new reader must call `unpin`, too.
    */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);
@@ -241,14 +241,15 @@ export class Memtable {
   }
 
   /**
-   * Returns the metadata on which a new put at `sequence` builds: when the key was created (`created`), and how many
-   * versions it has had (`count`). Reads both from the key's previous version, at the address `older`. Several puts with the
-   * same `sequence` count as one version.
+   * Returns the key's metadata as it is before a new put at `sequence`: when the key was created (`created`), and how many
+   * versions it has had (`count`). Reads both from the key's previous version, at the address `older`. If that version has
+   * the same `sequence`, it is not counted, because both puts count as one version.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);
     assert(sequence >= olderSequence, "sequence numbers of a key never go back");
-    // If the previous version is a tombstone, `readLife` sets `life.count` to 0, as for a key that never existed.
+    // Copy `created` and `count` from the previous version into `life`. For a tombstone, `count` becomes 0, as for a key
+    // that never existed.
     const life = this.#life;
     this.memory.readLife(older, life);
     if (olderSequence === sequence && life.count > 0) life.count--;

@@ -10,7 +10,7 @@ import type { ShownRow } from "./shown-row.ts";
  * There may be millions of such keys, and skipping them in one call could take seconds.
  */
 export interface Cursor {
-  /** Whether the cursor is on a key. If false, the caller may seek, but must not read the key or the value, or step. */
+  /** Whether the cursor is on a key. If false, the caller may seek, but must not step, read the key, or read the value. */
   readonly isValid: boolean;
   /** Whether all versions of the current key are newer than the reader's snapshot. `isTombstone` is then true, too. */
   readonly isBlind: boolean;
@@ -23,8 +23,8 @@ export interface Cursor {
   /** Same as `compareBytes(this.key, key)`, but without allocating. */
   compareKey(key: Bytes): number;
   /**
-   * Reads the key and the version into `row`, without a copy. The row is valid until the cursor moves or the store
-   * changes.
+   * Makes `row` point to the cursor's current key and version, without copying their bytes. `row` is valid until the cursor
+   * moves or the store changes.
    */
   readRow(row: ShownRow): void;
   /** Fills `life` with the current version's metadata: when the key was created, and how many versions it has had. */

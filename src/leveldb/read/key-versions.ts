@@ -33,8 +33,8 @@ interface NewestInLayer extends Life {
  * Iterates over the versions of one key, newest first. Ends with the version that was current at the oldest readable
  * sequence number.
  *
- * If the store has no value older than a deletion, a merge may drop that deletion at any time. The iterator skips such
- * deletions, so that a merge cannot change the result.
+ * It skips a deletion if the store has no older put of the key. A merge may drop such a deletion at any time, and the result
+ * must be the same before and after the merge.
  *
  * The iterator holds memtables and files until it is exhausted, a loop over it exits, or `close` is called.
  */
@@ -49,9 +49,9 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
    */
   #cursors: Cursor[] | undefined;
   /**
-   * `#below[n]` sums up the key's history in all memtables and runs that are older than `#cursors[n]`: when the key was
-   * created, and how many versions it has there. It is needed to number the versions. Example: if a memtable has 2 puts of
-   * the key and the older runs have 3, the newest put is version 5.
+   * `#below[n]` summarizes the key's versions in all memtables and table files that are older than `#cursors[n]`: it holds
+   * when the key was created, and how many versions these sources contain. It is needed to number the versions. Example: if
+   * a memtable has 2 puts of the key and the older sources have 3, the newest put is version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
   /** Deletions that were read but not returned yet. The iterator returns them only if it also finds an older put. */
@@ -134,8 +134,8 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
     while (cursors.length > 0 && this.#previous > this.#bounds.floor) {
       const cursor = cursors[0]!;
       const { sequence } = cursor;
-      // Skip a version that has the same sequence number as the newer version before it. This happens when a key was written
-      // twice with one sequence number, and a flush came between the two writes.
+      // Skip this version if the previously visited, newer version has the same sequence number. This happens when a key was
+      // written twice with one sequence number, and a flush came between the two writes.
       const version = sequence < this.#previous ? this.#versionAt(cursor) : undefined;
       this.#previous = sequence;
       if (!cursor.nextVersion()) {

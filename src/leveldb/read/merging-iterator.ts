@@ -21,9 +21,11 @@ export interface ShownState {
  * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
  * Call a seek method first. Call `close` at the end, to release memory and files.
  *
- * Each memtable and each run has one cursor. If a memtable or a run contains the current key, its cursor is on that key. The
- * value comes from the newest of these memtables and runs that has a version visible to this iterator. If none has one, the
- * key counts as deleted. All other cursors are already past the key, so they must move when the iterator changes direction.
+ * The iterator has one cursor for each memtable and each run. The cursors whose memtable or run contains the current key are
+ * on that key. The others are already past it, so they must move when the iterator changes direction.
+ *
+ * The value comes from the newest memtable or run that has a version of the key that this iterator can see. If there is no
+ * such version, the key counts as deleted.
  */
 export class MergingIterator {
   readonly #view: View;
@@ -36,8 +38,8 @@ export class MergingIterator {
   #cursors: readonly Cursor[] | undefined;
   #current: Cursor | undefined;
   /**
-   * The nearest key on which a cursor other than `#current` stands; undefined if the other cursors are all exhausted. Until
-   * `#current` reaches this key, the other cursors need not move.
+   * The smallest current key among all cursors except `#current` (the largest, when iterating backwards). Undefined if those
+   * cursors are all exhausted. They do not have to move until `#current` reaches this key.
    */
   #otherKey: Bytes | undefined;
   /** Whether more than one cursor is positioned on the current key. */
@@ -167,9 +169,9 @@ export class MergingIterator {
   }
 
   /**
-   * Returns when the current key was created (`created`) and how many versions it has had (`count`). Starts with `newest`,
-   * the numbers from the newest memtable or run that has the key. While they are incomplete, adds the versions from older
-   * memtables and runs.
+   * Computes when the current key was created (`created`) and how many versions it has had (`count`). One memtable or run
+   * may know only a part of the key's history. So this method starts with `newest`, the values from the newest one that has
+   * the key, and combines them with those from older ones until the result is complete.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

@@ -1,14 +1,17 @@
 import type { Bytes } from "../../lib/bytes.ts";
 
 const pieceBytes = 32 * 1024;
-/** At most this many free buffers are pooled for later iterators. One answer to a range query needs about six. */
+/**
+ * The maximum number of free buffers that the pool keeps for later iterators. Answering one range query needs about six
+ * buffers.
+ */
 const freeMax = 32;
 /** The pool of free buffers, shared by all stores of a thread. A buffer is not zeroed before it is reused. */
 const free: Bytes[] = [];
 
 /**
- * Lends pooled buffers to one iterator for the blocks that it reads, until the iterator closes. Without pooling, scans
- * would pile up tens of megabytes before the garbage collector frees them.
+ * Lends buffers from a pool to one iterator, which reads blocks into them. The buffers return to the pool when the iterator
+ * closes. Without the pool, scans would leave tens of megabytes of unused buffers before the garbage collector frees them.
  */
 export class ScanMemory {
   readonly #taken: Bytes[] = [];

@@ -19,7 +19,7 @@ const markerPattern = /^REPAIRING-(\d{1,15})$/;
 const repairPattern =
   /^(?:REPAIRING-|REPAIR-|(?:MANIFEST|\d+[-.][\w.]+)\.lost-)(\d{1,15})(?:\.txt)?(?:\.new)?$/;
 
-/** Whether a repair has made the file with this name. */
+/** Whether `name` is the name of a file that only a repair creates, such as `REPAIR-42.txt` or `000007.run.lost-42`. */
 export function isRepairName(name: string): boolean {
   return repairPattern.test(name);
 }
@@ -67,8 +67,8 @@ export class RepairFiles {
    * The caller must first rename the old MANIFEST with `setAside`.
    */
   commit(manifest: Manifest, report: string): void {
-    // The caller's rename of the old MANIFEST must be durable before the new one is written. Writing the report first
-    // ensures this, because `replaceFile` also syncs the folder.
+    // Write the report before the new MANIFEST. `replaceFile` also syncs the folder, which makes the caller's rename of the
+    // old MANIFEST durable. That rename must be durable before the new MANIFEST is written.
     replaceFile(this.#disk, this.#folder, this.#reportName, toUtf8(report));
     writeManifest(this.#disk, this.#folder, manifest);
     this.#end();

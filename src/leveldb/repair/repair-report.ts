@@ -44,8 +44,8 @@ export interface RepairReport extends Losses {
   /** False if the repair has found no damage, and has changed nothing. */
   readonly isChanged: boolean;
   /**
-   * The original files that the repair has replaced, under their new names. Their content is unchanged, and the store
-   * ignores them.
+   * The new names of the original files that the repair has replaced. The repair only renames these files and leaves their
+   * content unchanged. The store ignores them.
    */
   readonly keptFiles: readonly string[];
   /** The human-readable report. A repair that changes the store also saves it in the store's folder. */

@@ -11,12 +11,16 @@ import { type LoggedWrite, Rebuild } from "./rebuild.ts";
 import { RepairFiles } from "./repair-files.ts";
 import { type LostWrites, nothingToRepair, type RepairReport, reportOf } from "./repair-report.ts";
 
-/** The write-ahead log that the owner of a store keeps in the store's folder. */
+/**
+ * The write-ahead log in a store's folder. The code that uses the store (its owner) writes this log, not the store itself.
+ */
 export interface OwnerLog {
   names(): string[];
   /** Returns the names of the files with bad sectors. */
   unreadableNames(): string[];
-  /** Reports which writes after `sequence` are known to be missing from this write-ahead log. */
+  /**
+   * Returns the ranges of sequence numbers after `sequence` whose writes are known to be missing from this write-ahead log.
+   */
   lostWrites(sequence: number): LostWrites[];
   /** Yields the readable writes after `sequence`, in order. */
   writes(sequence: number): Iterable<LoggedWrite>;
@@ -84,8 +88,8 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   // Without MANIFEST, it is unknown which writes reached the table files, so replay the log from its beginning.
   if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
   if (isManifestLost) rebuild.keepNewest();
-  // The next open deletes each table file that the new MANIFEST does not list. Such a file may hold rows that this repair
-  // could not recover. So keep the file under another name.
+  // Collect the files to keep under another name. Under its old name, a table file that the new MANIFEST does not list would
+  // be deleted when the store is next opened. But it may hold rows that this repair could not recover.
   const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
   const replaced = [
     manifestName,

@@ -35,9 +35,9 @@ export function salvageFile(
   const blocks = () => validBlocks(env, runPath(folder, number), number);
   const footer = findFooter(blocks());
   const file: Description | undefined = part?.file ?? footer;
-  // Recover no rows if the footer does not match MANIFEST or the blocks. Somebody may then have overwritten all or part of
-  // this file with a file of the same name from another store. The block checksums cannot detect that, because the foreign
-  // blocks are valid too.
+  // Recover no rows if the checksums in the footer do not match MANIFEST or the file's blocks. Such a mismatch suggests that
+  // all or part of this file was overwritten with a file of the same name from another store. The checksums of the single
+  // blocks cannot detect that, because the foreign blocks are valid too.
   const isForeign = footer !== undefined && (footer.isMixed || footer.checksum !== file?.checksum);
   const dataBlocks = file === undefined ? Infinity : file.blocks - metaBlocks;
   const lostKeys: LostKeys[] = [];
@@ -83,8 +83,9 @@ function* validBlocks({ disk, tables }: CheckEnv, path: string, file: number): I
 }
 
 /**
- * Decodes the last block as the file's footer. Returns undefined if that fails. `isMixed` is true if all blocks are present
- * and valid, but the footer's checksum over them does not match. Some blocks then come from another file.
+ * Decodes the last block as the file's footer. Returns undefined if that fails.
+ * In the result, `isMixed` means that some blocks come from another file: all blocks are present and valid, but their
+ * combined checksum differs from the one in the footer.
  */
 function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isMixed: boolean }) | undefined {
   let last: FoundBlock | undefined;
@@ -102,7 +103,10 @@ function findFooter(blocks: Iterable<FoundBlock>): (Description & { readonly isM
   return { ...footer, blocks: number + 1, checksum, isMixed: count === number + 1 && chain !== footer.chain };
 }
 
-/** Decodes a block. Throws DecodeError unless its rows are valid, sorted after `before`, and within the file's key range. */
+/**
+ * Decodes a block. Throws DecodeError unless its rows are valid, are in order, come after the row `before`, and lie within
+ * the file's key range.
+ */
 function checkedRows(block: Bytes, before: Version | undefined, file: Description | undefined): RowBlock {
   const rows = rowsOf(block);
   const pointer = new RowPointer(emptyBytes);

@@ -1,9 +1,9 @@
 /**
- * Estimates how many bytes a merge would free in a file, without reading the file. The answer grows with the history floor,
- * which is the oldest readable sequence number. Two kinds of rows become garbage as the floor rises:
+ * Estimates how many bytes a merge would free in a file, without reading the file. The estimate depends on the history
+ * floor, which is the oldest readable sequence number. As the floor rises, two kinds of rows become garbage:
  *
- * - versions that have a newer version in the same file
- * - rows that match `LevelDBOptions.dropped`
+ * - old versions of a key that has a newer version in the same file
+ * - rows whose key has the prefix given in `LevelDBOptions.dropped`
  */
 
 /** A part of a file, of size `bytes`, that becomes garbage once the oldest readable sequence number reaches `floor`. */
@@ -13,15 +13,15 @@ export interface AgingBytes {
 }
 
 /**
- * The maximum number of counters in an `AgingCounter`. Each counts the bytes for a range of sequence numbers. If there are
- * more, neighbouring ranges are merged.
+ * The maximum number of groups in an `AgingCounter`. A group counts the bytes that become garbage within one range of
+ * sequence numbers. When this limit is exceeded, neighbouring groups are merged.
  */
 const groupsMax = 16;
 
 export class AgingCounter {
   /**
-   * Byte counts, grouped by the sequence number at which the bytes become garbage. Example: if `#width` is 8, group 2
-   * covers the sequence numbers 16 to 23.
+   * Counts the bytes that will become garbage. `floor` is the sequence number at which they do. Each group covers `#width`
+   * consecutive values of `floor`. Example: if `#width` is 8, group 2 covers 16 to 23.
    */
   #groups = new Map<number, { floor: number; bytes: number }>();
   #width = 1;
@@ -35,13 +35,14 @@ export class AgingCounter {
       return;
     }
     group.bytes += bytes;
-    // A group counts as garbage only when all its rows are garbage, so keep the highest `floor`.
-    // Example: rows that become garbage at the sequence numbers 17 and 20 both count from 20 on.
+    // A group counts as garbage only when all its rows are garbage, so keep the highest `floor`. Example: if one row of the
+    // group becomes garbage at sequence number 17 and another at 20, the group becomes garbage at 20.
     if (floor > group.floor) group.floor = floor;
   }
 
   /**
-   * Returns the groups, sorted by `floor`, lowest first. Each says how many bytes become garbage at that sequence number.
+   * Returns the byte counts, sorted by ascending `floor`. Each one says that `bytes` bytes become garbage once the oldest
+   * readable sequence number reaches `floor`.
    */
   take(): AgingBytes[] {
     return [...this.#groups.values()].sort((a, b) => a.floor - b.floor);

@@ -9,7 +9,7 @@ import type { TableLayout } from "./table-layout.ts";
 /** The maximum size of a row's header, which has three varints: sequence number, key length and record length. */
 const rowHeaderBytesMax = 24;
 /**
- * Limits a compressed block's uncompressed size to this multiple of the block size. Reading one key decompresses its
+ * A compressed block may hold at most this many times the block size in uncompressed data. Reading one key decompresses its
  * whole block, so larger blocks would slow down reads.
  */
 const packedBlocksMax = 8;
@@ -25,9 +25,9 @@ type BlockSink = (block: Bytes, end: number) => void;
 /**
  * Splits sorted rows into the blocks of one file, and builds the block index.
  *
- * A block always occupies whole SQLite pages. So compression saves space only if the builder fills the freed room with more
- * rows. It uses the previous block's compression ratio to estimate how many rows will fit. Rows that do not fit go into the
- * next block.
+ * A block always occupies whole SQLite pages. So compression saves space only if more rows go into each block. The builder
+ * estimates how many rows will fit from the compression ratio of the previous block. Rows that do not fit go into the next
+ * block.
  */
 export class BlockBuilder {
   /** Whether at least one block was written in compressed form (packed-block.ts). */
@@ -60,7 +60,10 @@ export class BlockBuilder {
     return this.#used;
   }
 
-  /** Adds a row. See `RowSink`. */
+  /**
+   * Adds a copy of a row. In `bytes`, the key is at [keyStart, keyEnd), and the record follows up to `recordEnd`. Rows must
+   * be added in key order.
+   */
   add(bytes: Bytes, keyStart: number, keyEnd: number, recordEnd: number, sequence: number): void {
     const rowBytes = rowHeaderBytesMax + recordEnd - keyStart + offsetBytes;
     while (this.#count > 0 && this.#plainBytesOf(this.#count) + rowBytes > this.#plainBytesMax)
@@ -79,7 +82,7 @@ export class BlockBuilder {
     this.#used += recordEnd - keyStart;
   }
 
-  /** Completes the last blocks, and returns the index of all blocks. */
+  /** Writes the remaining buffered rows as blocks, and returns the encoded block index. */
   finish(): Bytes {
     while (this.#count > 0) this.#endBlock(undefined);
     return this.#index.finish();

@@ -17,22 +17,22 @@ const missesPerAdmission = 31;
  * Caches verified blocks by file and block number. The cache is 4-way set-associative: a new block replaces the oldest block
  * in its set of four slots. More blocks are evicted if the cache would exceed `bytesMax`.
  *
- * A block whose only row is larger than a page is not cached.
+ * A block is not cached if it holds a single row and is larger than a page of the table file.
  */
 export class BlockCache {
   readonly #sets: number;
   readonly #keys: Float64Array;
   readonly #blocks: (RowBlock | undefined)[];
   /**
-   * For each slot, the buffer that holds its block. The next block in the slot may overwrite this buffer. Undefined if the
-   * buffer must not be overwritten, for example because `get` has given the block to a caller.
+   * For each slot, the buffer that holds the slot's block. When the block is evicted, the cache may reuse the buffer for a
+   * new block. Undefined if the buffer must not be reused, for example because `get` has given the block to a caller.
    */
   readonly #pages: (Bytes | undefined)[];
   /** For each set of four slots: which of its slots (0 to 3) to evict next. */
   readonly #next: Uint8Array;
   readonly #bytesMax: number;
   #bytes = 0;
-  /** The slot of `#blocks` to evict next, round-robin, when the cache exceeds `#bytesMax`. */
+  /** The next slot of `#blocks` to empty when the cache exceeds `#bytesMax`. It moves through the slots round-robin. */
   #hand = 0;
   #misses = 0;
 
@@ -79,8 +79,9 @@ export class BlockCache {
   }
 
   /**
-   * Adds the block `rows` to the cache. `page` is the buffer from `admit` that holds the block. If you pass it, the cache
-   * may overwrite it with another block after it evicts this one. So omit `page` if you keep using `rows`.
+   * Adds the block `rows` to the cache. `page` is the buffer that `admit` returned, and that now holds the block. Passing
+   * `page` allows the cache to reuse that buffer after it evicts the block, which overwrites `rows`. So omit `page` if you
+   * keep using `rows`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

@@ -10,7 +10,10 @@ import { type Bytes, copyBytes } from "../../lib/bytes.ts";
 import { ByteWriter, DecodeError, readU32 } from "../../lib/codec.ts";
 import { headOf } from "../key-head.ts";
 
-/** Collects the separators (the short keys between the blocks) while a file is written. */
+/**
+ * Builds a table file's index while the file is written. The index holds one separator for each pair of adjacent blocks: a
+ * short key that sorts between the two blocks.
+ */
 export class BlockIndexBuilder {
   readonly #ends: number[] = [];
   readonly #separators = new ByteWriter(1024);
@@ -40,16 +43,16 @@ export class BlockIndex {
   readonly #separatorsAt: number;
   readonly #ends: Uint32Array;
   /**
-   * `#shared` is the length of the prefix that all keys of the file share. For each separator (the key between two blocks),
-   * `#heads` holds the four bytes that follow this prefix. A search compares these four bytes first, which is faster than
-   * comparing whole keys.
+   * These two fields speed up the search among the separators (the keys that mark the borders between blocks). `#shared` is
+   * the length of the prefix that all keys of the file share. `#heads` holds the next four bytes of each separator. A search
+   * compares these four bytes first, and whole keys only if they are equal.
    */
   readonly #shared: number;
   readonly #heads: Uint32Array;
 
   /**
-   * `sharedBytes` is the number of leading bytes that all keys of the file share. Throws DecodeError if the index is
-   * damaged.
+   * Decodes the index from `payload`. `sharedBytes` is the length of the prefix that all keys of the file share. Throws
+   * DecodeError if the index is damaged.
    */
   constructor(payload: Bytes, sharedBytes: number) {
     if (payload.length < 4) throw new DecodeError("the index of its blocks is missing");
@@ -72,8 +75,8 @@ export class BlockIndex {
   }
 
   /**
-   * Returns the number of the first block that may contain a version of the key. Requires that the key begins with the
-   * bytes that all keys of the file share, because most comparisons skip these bytes.
+   * Returns the number of the first block that may contain a version of `key`. `key` must begin with the common prefix of
+   * all keys in the file, because most comparisons skip that prefix.
    */
   blockOf(key: Bytes): number {
     return this.#firstBlock(key, 0);
@@ -92,8 +95,9 @@ export class BlockIndex {
     const keyHead = headOf(key, this.#shared, key.length);
     let from = 0;
     let to = this.blocks - 1;
-    // `key` shares `sharedBelow` leading bytes with the index key just below the search range, and `sharedAbove` with the
-    // one just above. The index is sorted, so all keys in between share the shorter prefix. Comparisons skip that prefix.
+    // Speed up the binary search by skipping bytes that are known to be equal. `sharedBelow` is the length of the common
+    // prefix of `key` and the index key just below the search range. `sharedAbove` is the same for the index key just above
+    // it. The index is sorted, so every key in the range begins with the shorter of these two prefixes.
     let sharedBelow = this.#shared;
     let sharedAbove = this.#shared;
     while (from < to) {
@@ -145,8 +149,8 @@ export function separatorOf(last: Bytes, first: Bytes): Bytes {
     separator[shared]!++;
     return separator;
   }
-  // The keys first differ at index `shared`, and no byte value lies between their two bytes there. So increment a later byte
-  // of `last`, and cut off the rest. Example: "abx" and "b" give "ac".
+  // The keys first differ at index `shared`, but no byte value fits between `last[shared]` and `first[shared]`. So increment
+  // a later byte of `last`, and cut off the rest. Example: `last` = "abx" and `first` = "b" give the separator "ac".
   for (let at = shared + 1; at < last.length; at++)
     if (last[at]! < 0xff) {
       const separator = last.slice(0, at + 1);

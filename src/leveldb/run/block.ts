@@ -32,8 +32,8 @@ export function sealBlock(bytes: Bytes, end: number, file: number, block: number
 }
 
 /**
- * The CRC-32 of a whole undamaged block, including the checksum at its end. This is the same number for any content and
- * any seed.
+ * The CRC-32 residue: the CRC-32 of any data followed by its own checksum is always this number, whatever the seed. So a
+ * block is undamaged if the CRC-32 of the whole block, including its checksum, equals this number.
  */
 const residue = 0x2144df1c;
 

@@ -21,7 +21,7 @@ export class BlocksAhead {
     const at = number - this.#first;
     const isSameTable = table === this.#table;
     if (!isSameTable || at < 0 || at >= this.#blocks.length) {
-      // Most readers need only one block, so read ahead only once the access is sequential.
+      // Read several blocks ahead only if the access is sequential (`isNext`). Most readers need only one block.
       const isNext = isSameTable && at === this.#blocks.length;
       const most = isNext ? Math.min(aheadMax, end - number) : 1;
       this.#blocks = table.blocks(number, most, this.#memoryFor);

@@ -63,8 +63,9 @@ export function decodeSample(reader: ByteReader): KeySample {
 }
 
 /**
- * Estimates how much of the files is garbage: tombstones and overwritten versions that no read needs any more.
- * `historyFloor` is the oldest readable sequence number. The estimate sees only the newest version of a key in each file.
+ * Estimates how much of the data in the files is garbage: tombstones and overwritten versions that no read needs any more.
+ * `historyFloor` is the oldest readable sequence number. A file's sample has only the newest version of each key, so older
+ * versions in the same file are not counted.
  *
  * Returns `part`, the garbage's fraction of all bytes (0 to 1), and `samples`, the number of distinct keys examined.
  */

@@ -32,8 +32,8 @@ export class RunCursor implements Cursor {
   #block: RowBlock | undefined;
   readonly #pointer = new RowPointer(emptyBytes);
   /**
-   * The previously loaded block. It is cached because backward iteration often peeks into the preceding block and then
-   * returns.
+   * The block that was loaded before the current one. The cursor keeps it because backward iteration often looks into the
+   * preceding block, and then goes back to the block that it came from.
    */
   #last: { readonly part: number; readonly blockNumber: number; readonly block: RowBlock } | undefined;
   #key: Bytes | undefined;
@@ -199,8 +199,8 @@ export class RunCursor implements Cursor {
 
   /**
    * Moves to the newest version of the current key that the snapshot (`#sequence`) can see. If all versions are too new, the
-   * cursor does not move, and `isBlind` is true. Before the call, the cursor must be on the key's newest version, or on a
-   * version that the snapshot can see.
+   * cursor does not move, and `isBlind` is true. Precondition: the cursor is either on the key's newest version, or already
+   * on a version that the snapshot can see.
    */
   #settleForward(): void {
     if (this.#block === undefined || !this.isBlind) return;
@@ -215,8 +215,9 @@ export class RunCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest version of the current key that the snapshot (`#sequence`) can see. If all versions are too new,
-   * the cursor does not move, and `isBlind` is true. The cursor must start on the key's oldest version.
+   * Moves to the newest version of the current key that the snapshot (`#sequence`) can see. Before the call, the cursor must
+   * be on the key's oldest version. If all versions are newer than the snapshot, the cursor does not move, and `isBlind` is
+   * true.
    */
   #settleBackward(): void {
     if (this.#block === undefined || this.isBlind) return;

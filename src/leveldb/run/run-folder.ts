@@ -76,11 +76,11 @@ export class RunFolder {
    * Opens all files of a store, and removes files that a crash has left over. If `open` throws CORRUPTION or FORMAT, no file
    * was removed. Later, whenever the store no longer needs a file, `unneeded` is called with that file's number.
    *
-   * Also syncs the folder, because the previous process may have died between renaming a new MANIFEST into place and
-   * syncing. Without this sync, a power cut could bring the older MANIFEST back and lose data in two ways:
+   * Also syncs the folder. The previous process may have renamed a new MANIFEST into place, and died before it synced the
+   * folder. A power cut could then bring the older MANIFEST back, which could lose data in two ways:
    *
-   * - The older MANIFEST may lack the newest run. The log entries with the same writes may already be deleted.
-   * - This call may have removed runs that only the older MANIFEST names.
+   * - The older MANIFEST may not list the newest run, while the log entries with that run's writes are already deleted.
+   * - The older MANIFEST may list runs that this call has removed as leftovers.
    */
   static open(
     env: StoreEnv,
@@ -90,7 +90,7 @@ export class RunFolder {
     unneeded: (number: number) => void,
   ): RunFolder {
     const manifest = readManifest(env.disk, folder);
-    // Check that all files of MANIFEST exist before any file is removed.
+    // Check that every file listed in MANIFEST exists, before `removeOrphans` deletes the unlisted files.
     for (const file of filesOf(manifest)) checkFile(env.disk, folder, file);
     const runs = new RunFolder(env.tables, folder, cache, unneeded);
     try {
@@ -127,7 +127,10 @@ export class RunFolder {
     return bytes;
   }
 
-  /** Opens a new table file before MANIFEST lists it. If the file is abandoned, `forget` or `replace` closes it. */
+  /**
+   * Opens a new table file that MANIFEST does not list yet. If the file is never added to MANIFEST, `forget` or `replace`
+   * closes it.
+   */
   prepare(file: TableFile): void {
     this.#openTable(file);
   }

@@ -7,8 +7,8 @@ import type { RowSource } from "./row-stream.ts";
 import type { Table } from "./table.ts";
 
 /**
- * Reads the rows of a run in order, with one file open at a time. If a file's `RunPart` has a key `from`, reading starts at
- * that key, because a merge has already moved the earlier rows to another run.
+ * Reads the rows of a run in order, with one file open at a time. If `RunPart.from` is set for a file, skips the file's rows
+ * before that key, because a merge has already moved them to another run.
  *
  * After `advance`, the bytes of the previous row are still valid. A second `advance` may overwrite them.
  */
@@ -102,8 +102,9 @@ export class RunSource implements RowSource {
 }
 
 /**
- * Returns a function that provides buffers for reading blocks. It reuses two buffers in turn, to save allocations. One
- * buffer is not enough, because the previous row must stay valid after one call of `advance`.
+ * Returns a function that provides buffers for reading blocks. The function alternates between two buffers, to avoid
+ * allocations. One buffer is not enough: `advance` may read new blocks, and that must not overwrite the previous row, which
+ * has to stay valid for one more step.
  */
 function alternatingMemory(): MemoryFor {
   const buffers = [emptyBytes, emptyBytes];

@@ -27,8 +27,8 @@ export interface RunWriterOptions {
 }
 
 /**
- * Writes rows into the files of a run. Rows must come in order. The content of a complete file is durable; its name in
- * the folder becomes durable when the caller syncs the folder.
+ * Writes rows into the files of a run. Rows must be added in sorted order. When a file is complete, its content is synced to
+ * disk. The caller must still sync the folder, to make the file's directory entry durable.
  */
 export class RunWriter implements RowSink {
   readonly outputs: BuiltFile[] = [];

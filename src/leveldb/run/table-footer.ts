@@ -8,12 +8,17 @@
  *     chain  = CRC-32 of the checksums of all blocks before, in order, 4 bytes each, seeded with 0x72756e73
  *     sample = count:varint (hash:u32 bytes:varint)[count]
  *
- * `rows`, `keys` and `dataBlocks` are counts. `smallest` and `largest` are the first and the last key. `contentBytes` is
- * the size of all keys and records. `chain` detects a block from an older file with the same number, which would pass
- * its own checksum. `sample` lists some keys with their sizes, to estimate how much garbage the store has
- * (key-sample.ts). The blocks of rows come first in a file, then filter, index and footer.
+ * - `rows`, `keys` and `dataBlocks` are counts.
+ * - `contentBytes` is the size of all keys and records.
+ * - `smallest` and `largest` are the first and the last key.
+ * - `chain` detects a block that comes from an older file with the same file number. The block's own checksum would not
+ *   reveal that.
+ * - `sample` lists some keys with their sizes, to estimate how much garbage the store has (key-sample.ts).
  *
- * Example: file 1 contains only the row of the example in block.ts. This is its footer, with the checksum of the block:
+ * A file begins with the blocks of rows. The filter, the index and the footer follow.
+ *
+ * Example: file 1 contains only the row of the example in block.ts. This is its footer, followed by the footer block's
+ * checksum:
  *
  *     6B 76 72 61 66 74 52 4E  01 00  01 01 01 07 07 03  01 6B 01 6B  92 DC 44 5E  00  DD 35 46 1E
  */

@@ -42,8 +42,9 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` is the key prefix of temporary rows, which a merge drops once they are older
-   * than the history floor. The writer counts their bytes, so that the store can predict how much space a merge will free.
+   * `number` is the file's number. `dropped` is the key prefix of temporary rows. A merge drops such a row once it is older
+   * than the oldest readable sequence number. The writer counts the bytes of these rows, so that the store can predict how
+   * much space a merge will free.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));
@@ -76,8 +77,8 @@ export class TableWriter {
     const order = this.#compareLast(bytes, keyStart, keyEnd);
     assert(order < 0 || (order === 0 && sequence < this.#lastSequence), "rows go into a run in order");
     if (order !== 0) this.#noteKey(bytes, keyStart, keyEnd, recordEnd, sequence);
-    // This row is an older version of the previous row's key, overwritten at `#lastSequence`. It becomes garbage once the
-    // store discards the history before that sequence number.
+    // This row has the same key as the previous row, so it is an older version. It was overwritten at `#lastSequence`. Count
+    // its bytes as future garbage: a merge can drop it once the store discards the history before that sequence number.
     else this.#aging.add(this.#lastSequence, recordEnd - keyStart);
     this.#noteRow(recordEnd - keyStart, sequence);
     this.#builder.add(bytes, keyStart, keyEnd, recordEnd, sequence);
@@ -90,8 +91,8 @@ export class TableWriter {
   finish(): Omit<TableFile, "bytes"> & { readonly sample: FileSample } {
     assert(this.#rows > 0, "a run has rows");
     const index = this.#builder.finish();
-    // `#aging` has counted the uncompressed bytes that later merges can free. Multiply these counts by `shrunk` to estimate
-    // the bytes on disk.
+    // `#aging` has counted the bytes that later merges can free, but before compression. `shrunk` is the file's compression
+    // ratio. It is used below to convert those counts into bytes on disk.
     const shrunk = this.#bytes / this.#builder.plainBytes;
     const dataBlocks = this.#blocks;
     this.#addMeta(buildFilter(this.#hashes.subarray(0, this.#keys), this.#filterBitsPerKey));

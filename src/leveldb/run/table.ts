@@ -181,9 +181,9 @@ export class Table {
   }
 
   /**
-   * Returns the block in which to search for (`key`, `sequence`). The first row at or after that position is in the
-   * returned block, or starts the next block. A key outside the file's range gives the first or the last block. May
-   * overwrite `pointer`.
+   * Returns the number of the block in which a search for (`key`, `sequence`) should start. The first row at or after
+   * (`key`, `sequence`) is either in that block, or is the first row of the next block. For a key outside the file's range,
+   * returns the first or the last block. `pointer` is scratch space and may be overwritten.
    */
   blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer): number {
     if (compareBytes(key, this.file.smallest) < 0) return 0;
@@ -194,7 +194,8 @@ export class Table {
   #blockOf(key: Bytes, sequence: number, pointer: RowPointer): number {
     let from = this.#index.blockOf(key);
     if (sequence === Infinity) return from;
-    // The versions of one key may span many blocks. Binary-search these blocks by their last rows.
+    // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
+    // the last row of each block.
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
@@ -291,8 +292,8 @@ export class Table {
 
 /**
  * Returns the bytes from the offset `start` to the end of the row, in a form that the caller may keep. Normally this is a
- * copy, because a later read may reuse the buffer. More than `pageBytes` bytes are not copied, because such a large buffer
- * is never reused.
+ * copy, because a later read may reuse the buffer. A result longer than `pageBytes` is a view instead, because such a large
+ * buffer is never reused.
  */
 export function keptBytes({ bytes, recordEnd }: RowPointer, start: number): Bytes {
   const isLarge = recordEnd - start > pageBytes;

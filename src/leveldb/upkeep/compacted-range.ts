@@ -32,7 +32,7 @@ export interface Compaction {
   hasMerge?: boolean;
 }
 
-/** Whether a file of these runs may contain a key of the range. */
+/** Whether any file of these runs may contain a key in `range`. */
 export function touchesRange(runs: readonly RunState[], range: CompactedRange): boolean {
   return runs.some(({ parts }) =>
     parts.some(({ file }) => sideOf(range, file.smallest) <= 0 && sideOf(range, file.largest) >= 0),

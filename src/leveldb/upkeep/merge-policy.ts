@@ -7,13 +7,13 @@ export interface RunSize {
 
 export interface MergeGoals {
   /**
-   * If there are more runs than this and no merge is under way, a merge begins. A read may have to look into each run,
-   * so the number of runs must stay low.
+   * The number of runs (sets of sorted files) above which a merge begins, unless one is already under way. A read may have
+   * to search every run, so their number must stay low.
    */
   readonly runsMax: number;
   /** Estimated space amplification: the size of all files divided by the size of the live data. 1 means no garbage. */
   readonly spaceRatio: number;
-  /** If `spaceRatio` is above this value, all runs are merged. This frees the space of the garbage. */
+  /** If `spaceRatio` is above this value, all runs are merged into one, to free the space of obsolete data. */
   readonly spaceRatioMax: number;
 }
 
@@ -39,11 +39,12 @@ const largestPart = 1 / 4;
  *
  * 1. Too much garbage: merge all runs, even if there is only one.
  * 2. Eight or more adjacent runs, none larger than a quarter of their total size: merge these.
- * 3. More than `runsMax` runs: merge the group with the fewest bytes that brings the count down to `runsMax`.
+ * 3. More than `runsMax` runs: merge enough adjacent runs to get down to `runsMax`. Choose those with the fewest bytes.
  *
  * Rules 1 and 3 apply only while no merge is running, because a running merge may solve the problem.
  *
- * In a store as large as S memtables, rule 2 rewrites each row about log8(S) times, and at worst log4(S) times.
+ * Write amplification: if the store is S times the size of a memtable, rule 2 rewrites each row about log8(S) times, and at
+ * worst log4(S) times.
  */
 export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRange | undefined {
   const isQuiet = runs.every((run) => !run.isMerging);
@@ -58,7 +59,7 @@ export function pickMerge(runs: readonly RunSize[], aims: MergeGoals): MergeRang
   return cheapest(runs, Math.max(2, runs.length - aims.runsMax + 1));
 }
 
-/** Returns each maximal group of adjacent runs that are not being merged. */
+/** Returns the ranges of adjacent runs that are not being merged. Each range is as long as possible. */
 function freeRanges(runs: readonly RunSize[]): MergeRange[] {
   const ranges: MergeRange[] = [];
   for (let from = 0; from < runs.length; from++) {
@@ -72,9 +73,9 @@ function freeRanges(runs: readonly RunSize[]): MergeRange[] {
 }
 
 /**
- * Finds the longest group of runs that starts at index `from` and is worth merging. The group needs at least `mergeRunsMin`
- * runs, and no run may have more than `largestPart` of the group's bytes. Returns the index after the group's last run, or
- * undefined if there is no such group.
+ * Finds the longest group of adjacent runs (sets of sorted files) that starts at index `from` and is worth merging. A group
+ * is worth merging if it has at least `mergeRunsMin` runs, and no run holds more than the fraction `largestPart` of the
+ * group's bytes. Returns the index after the group's last run, or undefined if there is no such group.
  */
 function similarUntil(runs: readonly RunSize[], from: number, limit: number): number | undefined {
   let total = 0;

@@ -25,14 +25,16 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
-   * True if the merge includes the store's oldest run, so no older versions exist elsewhere. The merge can then drop a
-   * tombstone if no older version of that key remains. It can also mark each record's count of puts as complete.
+   * True if the merge includes the store's oldest run (set of sorted files), so that no older versions exist outside the
+   * merge. The merge can then drop a tombstone if it keeps no older version of that key. It also sees all earlier puts of
+   * each key, so it can mark the version count in each record as complete (record.ts).
    */
   readonly isBottom: boolean;
   /**
-   * The oldest sequence number at which the store can still be read. If a version was overwritten at or before this number,
-   * the merge drops it. Infinity drops all old versions.
-   * If the key range `versioned` is set, keys outside it keep no old versions at all.
+   * The oldest sequence number at which the store can still be read. The merge drops each version that was overwritten at or
+   * before this number. With Infinity, it drops all old versions.
+   * If the key range `versioned` is set, this number applies only to the keys in that range. All other keys keep only their
+   * newest version.
    */
   readonly historyFloor: number;
 }
@@ -80,12 +82,15 @@ interface NewestInLayer extends MutableLife {
 interface OpenKey {
   /** The key being merged. It is a copy, because an input may overwrite its buffer when it moves to the next row. */
   readonly key: Bytes;
-  /** The merge keeps the versions that reads at or above this sequence number can see. Infinity keeps only the newest. */
+  /**
+   * The oldest sequence number at which the store must stay readable. The merge keeps every version that is visible at this
+   * number or later. With Infinity, it keeps only the newest version of each key.
+   */
   readonly floor: number;
   /**
-   * `below[n]` is the key's creation sequence number and version count, taken from all sources that are older than source n.
-   * The merge uses it to complete the records of source n. Example: a record in source n counts 2 versions, and `below[n]`
-   * counts 3 older ones. The merge then writes the record with the count 5.
+   * `below[n]` summarizes the key's history in all merge inputs that are older than input n: its creation sequence number
+   * and its number of versions. A record in input n may count only the versions in its own input, so the merge adds the
+   * older ones. Example: a record counts 2 versions, and `below[n]` counts 3. The merge writes the record with the count 5.
    */
   readonly below: (NewestInLayer | undefined)[];
   /**
@@ -101,8 +106,8 @@ interface OpenKey {
 }
 
 /**
- * Merges sorted sources of rows, which the constructor takes newest first. Each `step` merges the versions of one key. A key
- * with many versions takes several steps.
+ * Merges several sorted sources of rows. Pass the sources to the constructor newest first. Each `step` merges the versions
+ * of one key, but a key with many versions takes several steps.
  */
 export class Merge {
   readonly #rules: MergeRules;
@@ -233,7 +238,10 @@ export class Merge {
     return { key: copyBetween(bytes, start, end), floor, below, previous: Infinity, waiting: [] };
   }
 
-  /** Merges up to `versionsPerStepMax` more versions of the partly merged key `open.key`. Returns how many it consumed. */
+  /**
+   * Continues to merge the key `open.key`, of which only some versions have been merged so far. Reads at most
+   * `versionsPerStepMax` more versions, and returns how many it read.
+   */
   #continueKey(sink: RowSink, open: OpenKey): number {
     for (let count = 0; ; count++) {
       const head = this.#heap[0];
@@ -263,8 +271,9 @@ export class Merge {
   ): void {
     const { previous, waiting } = open;
     if (sequence > previous) throw new DecodeError("an older layer holds a newer version of a key");
-    // Drop a version that no read can see. A newer version replaced this one at sequence number `previous`, so only a read
-    // below `previous` sees it. No read uses a number below `open.floor`, so such a read needs `previous` > `open.floor`.
+    // Drop this version if no read can see it. A newer version replaced it at sequence number `previous`, and the oldest
+    // possible read is at `open.floor`. So this version is needed only if it was replaced after `open.floor`. The newest
+    // version (`previous` is Infinity) is always visible.
     const isSeen = previous === Infinity || (sequence < previous && previous > open.floor);
     open.previous = sequence;
     if (!isSeen || this.#isDropped(open.key, 0, open.key.length, sequence)) return;

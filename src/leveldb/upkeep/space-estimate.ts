@@ -3,14 +3,14 @@ import { agedBytes } from "../run/aging.ts";
 import { estimateGarbage, type FileSample, passedPart } from "../run/key-sample.ts";
 
 /**
- * The minimum number of sampled keys for a reliable estimate of garbage. About one key in 256 is sampled. With fewer
- * samples, the estimate assumes the worst case (`hiddenAtWorst`).
+ * The store estimates its garbage from a sample of about one key in 256. This is the minimum number of sampled keys for a
+ * reliable estimate. With fewer, the estimate assumes the worst case (`hiddenAtWorst`).
  */
 const samplesMin = 16;
 /**
- * A store with too much garbage slows down writes, so that merges can catch up. A small store never does this. The store
- * must have at least `samplesToThrottleMin` sampled keys (one key in 256 is sampled), or at least `agedBytesToThrottleMin`
- * bytes of obsolete versions.
+ * A store with too much garbage throttles writes, so that merges can catch up. Small stores are never throttled. A store is
+ * large enough for throttling if it has at least `samplesToThrottleMin` sampled keys (one key in 256 is sampled), or at
+ * least `agedBytesToThrottleMin` bytes of obsolete versions.
  */
 const samplesToThrottleMin = 64;
 const agedBytesToThrottleMin = 64 * 1024 * 1024;
@@ -35,8 +35,8 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
   const { part, samples: count } = estimateGarbage(newestFirst, historyFloor);
   let hidden = part * (total - aging);
   if (count < samplesMin) hidden = hiddenAtWorst(manifest, samples);
-  // `hidden` estimates the bytes of old rows that newer runs have overwritten. A single run has no such rows, so force the
-  // estimate to 0. A higher estimate could make the store merge that run again and again.
+  // `hidden` estimates the bytes of old rows that newer runs have overwritten. A store with only one run has no such rows,
+  // so set `hidden` to 0. Otherwise a wrong estimate could make the store merge that run again and again.
   if (runs.length <= 1) hidden = 0;
   return {
     ratio: total / Math.max(total - aged - hidden, 1),
@@ -45,8 +45,9 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Estimates the bytes of overwritten rows when too few keys were sampled. Assumes the worst case: all runs have the same
- * keys. So it treats all rows outside the largest run as garbage, except the versions that are kept as history.
+ * Estimates the total size of overwritten rows, in bytes. Used when the key samples are too small for a better estimate.
+ * Assumes the worst case, that all runs have the same keys. In that case, all rows outside the largest run are garbage,
+ * except the versions that are kept as history.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

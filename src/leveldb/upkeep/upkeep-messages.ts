@@ -70,13 +70,17 @@ export const noWork: UpkeepWork = {
 
 /** A report from the worker to its store. */
 export type UpkeepReport =
-  /** A new file is complete, but not yet in MANIFEST. The store opens it now, to avoid opening many files at once later. */
+  /**
+   * The worker has completed a new file, which MANIFEST does not list yet. The store opens the file now, so that it need not
+   * open many files at once later.
+   */
   | { readonly kind: "built"; readonly file: TableFile }
   /**
    * The worker has written a new MANIFEST. All files that it lists are durable.
    *
-   * - `isFlush`: the oldest immutable memtable was flushed, so the store drops that memtable.
-   * - `install`: the `Install.number` if an install has replaced all files. The store then drops all immutable memtables.
+   * - `isFlush`: true if the oldest immutable memtable was flushed. The store then drops that memtable.
+   * - `install`: set if a snapshot was installed, which replaces all files. The value is the `Install.number`. The store
+   *   then drops all immutable memtables.
    */
   | {
       readonly kind: "installed";

@@ -141,8 +141,8 @@ export class UpkeepThread {
   }
 
   rest(isResting: boolean): void {
-    // `#send` starts the worker thread if it is not running yet. Avoid that while the store has no runs (sorted files),
-    // because there is nothing to merge.
+    // Do nothing if the state is unchanged. Also do nothing if the worker thread has not started yet and the store has no
+    // runs (sorted files): `#send` would start the thread, although there is nothing to merge.
     if (isResting === this.#isResting || (this.#thread === undefined && this.runs.runs.length === 0)) return;
     this.#isResting = isResting;
     this.#send({ kind: "rest", isResting });

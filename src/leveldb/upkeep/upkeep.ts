@@ -39,16 +39,19 @@ import { noWork, type UpkeepOptions, type UpkeepOrder, type UpkeepReport } from 
 
 /** A merge saves its progress in MANIFEST after at most this many keys, even if its output file is not full yet. */
 const keysPerStepMax = 1_000_000;
-/** Under write load, all runs are merged when the files take more than this many times the size of the live data. */
+/**
+ * Under write load, the store merges all runs when its space amplification (size of all files divided by size of the live
+ * data) exceeds this number.
+ */
 const spaceRatioBusy = 1.5;
 /**
- * While writes are rare, all runs are merged when the files take more than this many times the size of the live data. This
- * limit is low, because a merge then delays few writes.
+ * While writes are rare, the store merges all runs as soon as its files are larger than this many times the live data. This
+ * is lower than `spaceRatioBusy`, because a merge at a quiet time delays few writes.
  */
 const spaceRatioResting = 1.1;
 /**
- * Slows down writes while the store has too much garbage (obsolete rows). After a flush of N bytes, the next flush waits
- * until merges have processed `N * mergedBytesPerFlushedByte` bytes.
+ * The number of bytes that merges must process for each flushed byte, while the store has too much garbage (obsolete rows).
+ * The next flush waits until they have done so, which slows down writes.
  */
 const mergedBytesPerFlushedByte = 3;
 interface Flush {
@@ -90,8 +93,8 @@ export class Upkeep implements WorkerService {
   /** Whether there is so much garbage that flushes must wait for merges. Always false in a small store. */
   #isShortOfSpace = false;
   /**
-   * Backpressure: merges must process this many more bytes before the next flush begins. Writers wait for flushes, so this
-   * keeps them from adding garbage faster than merges remove it.
+   * Backpressure: the next flush may begin only after merges have processed this many more bytes. Delaying flushes slows
+   * down the writers, so that they cannot add garbage faster than merges remove it.
    */
   #mergeFirstBytes = 0;
   /** The `compactRange` request in progress. It waits for running merges to finish, and keeps new ones from starting. */
@@ -116,8 +119,8 @@ export class Upkeep implements WorkerService {
     const beganMs = this.#env.monotonicMs();
     this.#guard(() => {
       if (this.#manifest === undefined) return;
-      // Once all rows of an install have arrived, work only on that install. It replaces the store's whole content, so
-      // flushes and merges would be wasted.
+      // An install replaces the store's whole content with a copy of another store. Once all rows of that copy have arrived,
+      // work only on the install: flushes and merges of the old content would be wasted.
       if (this.#incoming?.isFinishing === true) {
         this.#continueInstall(this.#incoming);
         pace = "busy";
@@ -219,8 +222,8 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: [source],
-      // If the disk has no runs, there are no older values to hide, so this flush may drop tombstones (`isBottom`).
-      // No other run can appear during the flush.
+      // A tombstone is needed only to hide older values in other runs. So if the disk has no runs, this flush may drop
+      // tombstones (`isBottom`). No other run can appear during the flush.
       rules: this.#rules(this.#known.runs.length === 0, flush.historyFloor),
       tableBytesMax: this.#options.tableBytesMax,
       keysMax: Infinity,
@@ -244,8 +247,8 @@ export class Upkeep implements WorkerService {
   // ---- Merging runs (compaction) ----
 
   /**
-   * Whether the next flush must wait for merge work, because the store has too much garbage. Delaying flushes slows down
-   * the writers, which keeps the garbage bounded.
+   * Whether the next flush must wait for a merge step, because the store holds too much obsolete data. Delaying flushes
+   * slows down the writers, so obsolete data cannot grow without bound.
    */
   #mustMergeFirst(): boolean {
     if (this.#mergeFirstBytes <= 0) return false;
@@ -309,9 +312,9 @@ export class Upkeep implements WorkerService {
     const build = new RunBuild(this.#env, {
       ...this.#writerOptions(),
       newestFirst: sources,
-      // The merge drops versions that only reads below `historyFloor`, the oldest readable sequence number, could see. Use
-      // the floor that is saved in MANIFEST, because the store returns to that floor after a crash. With a higher floor, the
-      // merge could drop versions that reads need after the crash.
+      // `historyFloor` is the oldest readable sequence number. The merge drops the versions that no read at or above it can
+      // see. Pass the floor that is saved in MANIFEST, because the store goes back to that floor after a crash. With a
+      // higher floor, the merge could drop versions that are readable again after the crash.
       rules: this.#rules(merge.isBottom, this.#known.historyFloor),
       tableBytesMax: Math.max(this.#options.tableBytesMax, this.#bytesOfMerge(merge) / filesPerRun),
       keysMax: keysPerStepMax,
@@ -374,8 +377,9 @@ export class Upkeep implements WorkerService {
     const inputs = runs.filter((run) => merge.inputs.includes(run.id)).flatMap((run) => run.parts);
     const readBytes = before - bytesOf(inputs.map(({ file }) => file));
     this.#work.mergeReadBytes += readBytes;
-    // The next flush waits until merges have processed `#mergeFirstBytes` more bytes, so subtract this step's bytes. Use the
-    // larger of the bytes read and written, because `readBytes` counts only fully read files and may be 0.
+    // Subtract this step's bytes from `#mergeFirstBytes`, the bytes that merges must still process before the next flush may
+    // start. Use the larger of `readBytes` and `writtenBytes`: `readBytes` counts only files that were read to the end, so
+    // it may be 0.
     const writtenBytes = bytesOf(outputs.map(({ file }) => file));
     if (this.#mergeFirstBytes > 0) this.#mergeFirstBytes -= Math.max(readBytes, writtenBytes);
     this.#work.mergeWrittenBytes += writtenBytes;
@@ -486,8 +490,8 @@ export class Upkeep implements WorkerService {
   // ---- Updating MANIFEST ----
 
   /**
-   * Writes `manifest` as MANIFEST, and reports it to the store. If `build` has new files, syncs the folder first, so that
-   * their names are durable.
+   * Saves `manifest` to the MANIFEST file, and reports it to the store. If `build` has new files, syncs the folder first, so
+   * that their directory entries are durable.
    */
   #install(
     manifest: Manifest,
@@ -560,8 +564,8 @@ export class Upkeep implements WorkerService {
 }
 
 /**
- * A merge sizes its output files so that the resulting run has at most about this many files. This limits the number of
- * open files.
+ * The approximate maximum number of files in a run that a merge writes. The merge makes its output files large enough for
+ * this. This limits the number of open files.
  */
 const filesPerRun = 64;
 /** Number of merges that may be under way at once. */

@@ -9,8 +9,9 @@ export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;
   /**
-   * Whether the process `bootId` of a member is new enough to understand `ask-release`, the request to stop accepting a
-   * peer's previous process. If not, this node sends `ask-member`, which only asks what the member remembers of the peer.
+   * Whether the member `nodeId`, running as process `bootId`, has a version that understands the message `ask-release`. That
+   * message asks the member to stop accepting the old process of a restarted peer. An older version gets `ask-member`
+   * instead, which only asks what the member remembers about that peer.
    */
   readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */
@@ -35,6 +36,6 @@ export interface AdmissionOptions extends LifeCheckOptions {
    * same node id, and ignores this process until the earlier one ends.
    */
   readonly waits: (by: NodeId) => void;
-  /** Called when two processes say that they are the same node, and both answer. `text` is a warning for the operator. */
+  /** Called when two running processes claim the same node id. `text` is a warning for the operator. */
   readonly isDuplicate: (nodeId: NodeId, text: string) => void;
 }

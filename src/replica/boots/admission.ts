@@ -5,6 +5,7 @@ import type { BootMessage, ReleaseAnswer } from "./boot-messages.ts";
 import { type BootProblem, bootsToProve, problemOfStart, type Remembered } from "./boot-rules.ts";
 import { duplicateText, nameOf, refusalText } from "./boot-texts.ts";
 import { askEveryMs } from "./life-check.ts";
+import { MemberQuestions } from "./member-questions.ts";
 import {
   type Applicant,
   addWaiting,
@@ -15,7 +16,10 @@ import {
   type Undo,
 } from "./node-processes.ts";
 
-/** Limits the memory for records of peers. Above this many records, those of disconnected non-members are deleted. */
+/**
+ * The number of peers that this node tracks before it frees memory. With more peers than this, it forgets those that are
+ * neither connected nor members.
+ */
 const nodesMax = 256;
 
 /**
@@ -28,10 +32,12 @@ const nodesMax = 256;
 export class Admission {
   readonly #options: AdmissionOptions;
   readonly #nodes = new Map<NodeId, NodeProcesses>();
+  readonly #questions: MemberQuestions;
   #isScheduled = false;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
+    this.#questions = new MemberQuestions(options, this.#nodes);
   }
 
   isAdmitted(nodeId: NodeId, bootId: string): boolean {
@@ -39,9 +45,9 @@ export class Admission {
   }
 
   /**
-   * Returns whether this node accepts a Raft message from the process `bootId` of a peer, as `isAdmitted` does. If so, also
-   * clears `undo`. Raft may rely on the message, so this node must keep the process's boot on disk even if it refuses the
-   * process later.
+   * Like `isAdmitted`, returns whether this node accepts a Raft message from the peer process `bootId`. If so, also clears
+   * `undo`, so that this node's record of that process start (boot) can no longer be undone. Raft may rely on the message,
+   * so the record must stay on disk even if this node refuses the process later.
    */
   counts(nodeId: NodeId, bootId: string): boolean {
     if (!this.isAdmitted(nodeId, bootId)) return false;
@@ -60,7 +66,7 @@ export class Admission {
     return refused?.bootId === bootId ? refused.text : undefined;
   }
 
-  /** Becomes true when this node refuses a process with the id `nodeId`. Becomes false when it accepts one. */
+  /** Whether this node has refused a process of the node `nodeId`, and has not accepted any process of that node since. */
   isRefused(nodeId: NodeId): boolean {
     return this.#nodes.get(nodeId)?.refused !== undefined;
   }
@@ -82,17 +88,6 @@ export class Admission {
     this.#schedule();
   }
 
-  /** Returns the last known process start, term and log index of a peer. They help to detect that the peer lost data. */
-  remembered(nodeId: NodeId): Remembered {
-    const known = this.#options.memory.of(nodeId);
-    return {
-      admitted: known?.boot,
-      replicated: this.#options.replicated(nodeId),
-      term: known?.term ?? 0,
-      index: known?.index ?? 0,
-    };
-  }
-
   heard(from: NodeId, bootId: string, message: BootMessage): void {
     const { boots, send, waits } = this.#options;
     switch (message.kind) {
@@ -104,21 +99,24 @@ export class Admission {
         return;
       case "ask-member": {
         const { nodeId } = message;
-        // This node may have saved a new boot (process start) of `nodeId` that it can still undo, because that process may
-        // run on a copied data folder. If the answer named that boot, the member `from` could refuse the original process,
-        // whose folder lacks the boot. So answer with the earlier boot until `from` has agreed to the new one in its answer
-        // to `ask-release`. This applies only if `from` understands `ask-release`.
+        // The member `from` asks which boot (process start) of `nodeId` this node remembers. The newest saved boot may
+        // belong to a process on a copied data folder, and this node may still undo it. The original folder lacks that boot,
+        // so reporting it could make `from` refuse the original process. Therefore report the previous boot until `from` has
+        // agreed to the new one in its answer to `ask-release`. If `from` does not understand `ask-release`, always report
+        // the newest boot.
         const isOpen =
           this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
-        const remembered = isOpen ? this.#rememberedBefore(nodeId) : this.remembered(nodeId);
+        const remembered = isOpen
+          ? this.#questions.rememberedBefore(nodeId)
+          : this.#questions.remembered(nodeId);
         send(from, bootId, { kind: "member-answer", nodeId, remembered });
         return;
       }
       case "ask-release": {
         const isReleased = this.#release(message.nodeId, message.bootId);
         const remembered = isReleased
-          ? this.remembered(message.nodeId)
-          : this.#rememberedBefore(message.nodeId);
+          ? this.#questions.remembered(message.nodeId)
+          : this.#questions.rememberedBefore(message.nodeId);
         send(from, bootId, { ...message, kind: "release-answer", isReleased, remembered });
         return;
       }
@@ -130,9 +128,10 @@ export class Admission {
         if (message.answers.length === 0) this.#earlierAnswered(from, bootId);
         break;
       case "member-answer":
-        // This message answers `ask-member`. Ignore it if this node is waiting for that member to answer `ask-release`.
-        // Otherwise `#memberAnswered` would end that wait too early.
-        if (!this.#awaitsRelease(message.nodeId, from))
+        // This message answers `ask-member`. Ignore it if this node is waiting for the same sender to answer `ask-release`
+        // about the same node. Otherwise `#memberAnswered` would mark the sender as having answered, and end that wait too
+        // early.
+        if (!this.#questions.awaitsRelease(message.nodeId, from))
           this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
       case "waiting":
@@ -177,7 +176,7 @@ export class Admission {
 
   #advance(nodeId: NodeId, node: NodeProcesses): void {
     this.#askForLateProofs(nodeId, node);
-    this.#askMembersAgain(nodeId, node);
+    this.#questions.askAgain(nodeId, node);
     if (node.waiting.length > 0) this.#startNext(nodeId, node);
     const { applicant } = node;
     if (applicant === undefined) return;
@@ -187,8 +186,9 @@ export class Admission {
   }
 
   /**
-   * Starts to check the first of the peer's waiting processes. Only one process is checked at a time. So a check in progress
-   * continues instead, unless its process is gone, or another member has blocked that check for `silenceMs`.
+   * Starts to check the next waiting process of the peer `nodeId`. Only one process of a peer is checked at a time, so a
+   * check in progress normally continues. It is replaced only if its process is gone, or if another member has blocked it
+   * for `silenceMs`.
    */
   #startNext(nodeId: NodeId, node: NodeProcesses): void {
     const { clock, isConnected, silenceMs } = this.#options;
@@ -197,9 +197,9 @@ export class Admission {
     node.waiting = node.waiting.filter(
       ({ boot }) => boot.id !== admitted?.boot.id && isConnected(nodeId, boot.id),
     );
-    // If another member has blocked the current check (`heldBy`) for `silenceMs`, move its process to the end of the queue,
-    // and check the next one. That member blocks the check because it still accepts a different process of the peer, which
-    // may be one of those in the queue.
+    // Another member can block the check of `applicant` (see `heldBy`), because that member still accepts a different
+    // process of the same peer. That other process may be waiting in this node's queue. So after being blocked for
+    // `silenceMs`, move `applicant` to the end of the queue, and check the next process.
     const isHeld =
       clock.monotonicMs() - (applicant?.heldBy?.sinceMs ?? Number.POSITIVE_INFINITY) >= silenceMs;
     const next = applicant === undefined || isHeld ? node.waiting.shift() : undefined;
@@ -220,20 +220,22 @@ export class Admission {
   }
 
   /**
-   * Makes a peer's new process (`applicant`) wait until the peer's old process disconnects or stops answering. Then starts
-   * to check the new process's data folder. If both processes keep running, one of them uses a copied data folder, and the
-   * operator must stop one.
+   * Makes a peer's new process (`applicant`) wait until the peer's old process disconnects or stops answering. After that,
+   * starts checking the new process's data folder. If both processes keep running, one of them must be using a copy of the
+   * data folder, and the operator has to stop one.
    */
   #awaitEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
-    // Wait while the new process is disconnected. It may have been stopped, and then it must not replace the old process.
+    // Do nothing while the peer's new process is disconnected. That process may have been stopped, and a stopped process
+    // must not replace the old one.
     if (!this.#options.isConnected(nodeId, applicant.start.boot.id)) return;
     if (node.admitted !== undefined && node.life?.isGone() === false) return;
     if (!this.#isHeld(nodeId, applicant)) this.#askFolder(nodeId, node, applicant);
   }
 
   /**
-   * Whether the peer's new process must keep waiting, because another member (`heldBy`) still accepts a different process
-   * with the same node id. Repeats the request to drop that process (`ask-release`) every `askEveryMs`.
+   * Whether the peer's new process must keep waiting, because the member in `heldBy` still accepts another process with the
+   * same node id. Every `askEveryMs`, this method asks that member again to stop accepting the other process
+   * (`ask-release`).
    */
   #isHeld(nodeId: NodeId, applicant: Applicant): boolean {
     const { clock, send, mayAskRelease, silenceMs } = this.#options;
@@ -241,9 +243,9 @@ export class Admission {
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
     if (nowMs - heldBy.askedAtMs < askEveryMs) return true;
-    // If this node has not asked the member for a long time, restart the timeout for the member's answer. The member was
-    // silent only because it was not asked: this node sends it no `ask-release` while the peer's old process still answers
-    // this node's pings.
+    // This node sends the member no `ask-release` while the peer's old process still answers this node's pings. So the last
+    // request may have been sent long ago. In that case, restart the timeout for the member's answer: the member was silent
+    // only because it was not asked.
     if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
     heldBy.askedAtMs = nowMs;
     const bootId = this.admittedBoot(heldBy.member)?.id;
@@ -271,16 +273,17 @@ export class Admission {
   }
 
   /**
-   * Called when another member wants to admit the process `bootId` of the peer `nodeId`. If a different process of that peer
-   * may still run, returns false and changes nothing. Otherwise stops accepting Raft messages from any other process of that
-   * peer, and returns true.
+   * Called when another member wants to admit the process `bootId` of the peer `nodeId`. Stops accepting Raft messages from
+   * all other processes of that peer, and returns true. But if one of those processes may still be running, changes nothing
+   * and returns false.
    */
   #release(nodeId: NodeId, bootId: string): boolean {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return true;
     const { applicant } = node;
-    // This node may be checking a different process of the peer. In the phases `sync` and `members`, it may accept that
-    // process at any moment, without asking the requesting member again. So return false unless that process is gone.
+    // Another member wants to accept the process `bootId`, but this node may be checking a different process of the same
+    // peer (`applicant`). In the phases `sync` and `members`, this node may accept `applicant` at any moment, without asking
+    // that member again. Two processes of one peer would then be accepted. So return false unless `applicant` is gone.
     if (
       applicant?.start.boot.id !== bootId &&
       (applicant?.phase === "sync" || applicant?.phase === "members")
@@ -292,8 +295,9 @@ export class Admission {
     if (other === undefined || other.boot.id === bootId) return true;
     if (node.admitted !== undefined && node.life?.isGone() === false) return false;
     this.#stopCounting(nodeId, node);
-    // Forget the old process, so that it is not accepted again automatically if the new one fails its check here. The asking
-    // member relies on the promise that this node ignores the old process. So the old process must pass a new check first.
+    // Another member has asked this node to ignore the peer's old process, and relies on the answer. Normally this node
+    // accepts the old process (`earlier`) again if the new one fails its check. Clear `earlier` to prevent that: the old
+    // process must now pass a new check before it is accepted.
     if (node.applicant !== undefined) node.applicant.earlier = undefined;
     this.#options.hangUp(nodeId, other.boot.id);
     return true;
@@ -312,15 +316,15 @@ export class Admission {
       if (applicant.phase === "members") this.#hold(nodeId, node, applicant, from);
       else if (applicant.heldBy?.member === from)
         this.#heardOfHold(nodeId, applicant, applicant.heldBy, isReleased);
-      // Check the peer's new process against what the member `from` remembers of the peer. Do it now, even though the new
-      // process has to wait: that member may be unreachable when the wait ends.
+      // The peer's new process has to wait for admission. Even so, check it now against what the member `from` remembers
+      // about the peer, because `from` may be unreachable when the wait ends.
       this.#proveFirst(nodeId, node, applicant, remembered);
     }
   }
 
   /**
-   * Suspends the check of a peer's new process (`applicant`), and sends it back to the first phase. Called when `member`
-   * still accepts Raft messages from another process with the same node id.
+   * Makes a peer's new process (`applicant`) wait for admission, and resets its check to the first phase. Called when
+   * `member` reports that it still accepts Raft messages from another process with the same node id.
    */
   #hold(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, member: NodeId): void {
     const nowMs = this.#options.clock.monotonicMs();
@@ -330,8 +334,8 @@ export class Admission {
   }
 
   /**
-   * Withdraws the admission of a peer's process, and makes it wait (`#hold`). Called when `member` answers, after the
-   * admission, that it still accepts another process of the same node.
+   * Stops accepting a peer's process that this node had already accepted, and makes that process wait (`#hold`). Called when
+   * a late answer from `member` says that `member` still accepts another process of the same peer.
    */
   #holdAdmitted(nodeId: NodeId, node: NodeProcesses, member: NodeId): void {
     const { admitted } = node;
@@ -345,28 +349,19 @@ export class Admission {
   #heardOfHold(nodeId: NodeId, applicant: Applicant, hold: Hold, isReleased: boolean): void {
     hold.heardAtMs = this.#options.clock.monotonicMs();
     if (isReleased) applicant.heldBy = undefined;
-    // `hold.member` still accepts another process with the same node id. It would have dropped that process after
-    // `silenceMs` without an answer, and twice that time has passed. So both processes are running: tell the new one to
-    // wait, and report the duplicate.
+    // `hold.member` has kept accepting another process with the same node id for more than twice `silenceMs`. A member drops
+    // a process that does not answer for `silenceMs`, so that other process must still be running. Tell the new process to
+    // wait, and report that the node runs twice.
     else if (hold.heardAtMs - hold.sinceMs > 2 * this.#options.silenceMs)
       this.#tellToWait(nodeId, applicant, `Node ${hold.member} has admitted the other one`);
   }
 
   /**
-   * Like `remembered`, but leaves out the peer's newest boot (process start) while this node may still undo saving it. The
-   * result then has the boot that was saved before. An undo is possible until this node accepts the first Raft message from
-   * the new process.
-   */
-  #rememberedBefore(nodeId: NodeId): Remembered {
-    const node = this.#nodes.get(nodeId);
-    const undo = node?.applicant?.undo ?? (node?.admitted && node.undo);
-    return { ...this.remembered(nodeId), ...(undo && { admitted: undo.savedBefore }) };
-  }
-
-  /**
-   * Undoes the phases `folder` and `sync` of a check, and so forgets the boot (process start) that this node saved for
-   * `applicant`. The applicant may run on a copy of the peer's data folder. The original folder does not list the copy's
-   * boot. So if this node kept that boot, it would refuse the original folder as rolled back.
+   * Undoes the phases `folder` and `sync` of the check of `applicant` (a new process of a peer). In particular, forgets the
+   * boot (process start) that this node saved for it.
+   *
+   * The applicant may run on a copy of the peer's data folder, and the original folder has no record of the copy's boot. If
+   * this node kept that boot, it would conclude that the original folder was rolled back, and refuse it.
    */
   #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     this.#undo(nodeId, applicant.undo);
@@ -377,9 +372,10 @@ export class Admission {
   }
 
   /**
-   * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data folder. If
-   * none of its messages has been used yet, also forgets its start (boot). The original folder has no record of that start,
-   * so this node would otherwise refuse the original.
+   * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data folder.
+   *
+   * If none of its messages has been used yet, also forgets its boot (process start). The original folder has no record of
+   * that boot. If this node kept the boot, it would conclude that the original folder was rolled back, and refuse it.
    */
   #withdraw(nodeId: NodeId, node: NodeProcesses): void {
     this.#stopCounting(nodeId, node);
@@ -400,10 +396,11 @@ export class Admission {
     applicant.phase = "folder";
     applicant.heldBy = undefined;
     applicant.askedAtMs = Number.NEGATIVE_INFINITY;
-    // `#passes` checks that the peer's new process has the data that its old process acknowledged. Stop listening to the old
-    // process first. Otherwise it could acknowledge one more entry after the check, and the new one might lack that entry.
+    // Stop accepting Raft messages from the peer's old process before the check below. `#passes` checks that the new process
+    // has the data that the old process acknowledged. If the old process could acknowledge another entry after that check,
+    // the new process might lack that entry.
     this.#stopCounting(nodeId, node);
-    if (this.#passes(nodeId, node, applicant.start, this.remembered(nodeId), applicant.toProve))
+    if (this.#passes(nodeId, node, applicant.start, this.#questions.remembered(nodeId), applicant.toProve))
       this.#awaitFolder(nodeId, applicant);
   }
 
@@ -437,49 +434,11 @@ export class Admission {
 
   #askMembers(nodeId: NodeId, applicant: Applicant): void {
     applicant.phase = "members";
-    applicant.strangersDueMs = this.#answerDueMs;
+    applicant.strangersDueMs = this.#questions.answerDueMs;
     for (const other of this.#nodes.keys())
-      if (other !== nodeId && this.#ask(other, nodeId)) applicant.awaited.set(other, this.#answerDueMs);
+      if (other !== nodeId && this.#questions.ask(other, nodeId))
+        applicant.awaited.set(other, this.#questions.answerDueMs);
     this.#awaitMembers(nodeId, applicant);
-  }
-
-  /**
-   * Asks each member that has not answered yet again what it remembers about the peer `nodeId`. That peer has already passed
-   * its check, but a member that was unreachable then may know that the peer has lost data.
-   */
-  #askMembersAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
-    const { clock, isConnected } = this.#options;
-    if (admitted === undefined || unanswered.size === 0 || !isConnected(nodeId, admitted.boot.id)) return;
-    for (const [member, dueMs] of unanswered) if (clock.monotonicMs() >= dueMs) this.#ask(member, nodeId);
-  }
-
-  /** The deadline for the answer to a request that is sent now. */
-  get #answerDueMs(): number {
-    return this.#options.clock.monotonicMs() + this.#options.silenceMs;
-  }
-
-  /**
-   * Asks `member` for the last process start, term and log index that it remembers of the node `about`. This node uses the
-   * answer to check the data folder of `about`. Returns false if the request cannot be sent.
-   */
-  #ask(member: NodeId, about: NodeId): boolean {
-    const { send, mayAskRelease } = this.#options;
-    const boot = this.admittedBoot(member);
-    const { unanswered, applicant, admitted, releasedBy } = this.#processesOf(about);
-    if (this.#options.isMember(member)) unanswered.set(member, this.#answerDueMs);
-    else unanswered.delete(member);
-    if (boot === undefined) return false;
-    if (admitted !== undefined && !releasedBy.has(member) && mayAskRelease(member, boot.id))
-      return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: admitted.boot.id });
-    if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
-      return send(member, boot.id, { kind: "ask-member", nodeId: about });
-    applicant.askedToRelease.add(member);
-    return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id });
-  }
-
-  #awaitsRelease(about: NodeId, member: NodeId): boolean {
-    const applicant = this.#nodes.get(about)?.applicant;
-    return applicant?.phase === "members" && applicant.askedToRelease.has(member);
   }
 
   #awaitMembers(nodeId: NodeId, applicant: Applicant): void {
@@ -492,8 +451,8 @@ export class Admission {
   }
 
   /**
-   * Call this when the state machine may have recorded a new process start (boot) for the peer `nodeId`. Uses that boot to
-   * check again whether the peer's data folder was rolled back.
+   * Checks again whether the data folder of the peer `nodeId` was rolled back. The check uses the peer's latest process
+   * start (boot) that the state machine has recorded. Call this whenever that record may have changed.
    */
   replicatedChanged(nodeId: NodeId): void {
     const node = this.#nodes.get(nodeId);
@@ -503,12 +462,13 @@ export class Admission {
     if (applicant !== undefined && applicant.phase !== "earlier") {
       const { number, id } = applicant.start.boot;
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
-      if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.remembered(nodeId));
+      if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#questions.remembered(nodeId));
     }
-    // Now check the peer process that this node has already accepted (`admitted`) against the new data. Skip this if `boot`
-    // is newer than that process: the peer has then restarted, and its new process is checked when it connects.
+    // `admitted` is the peer's process that this node has already accepted. Check again whether its data folder was rolled
+    // back, now using `boot` (the peer's last recorded start). Skip this if `boot` is newer than that process: the peer has
+    // then restarted, and its new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
-    this.#proveLater(nodeId, node, node.admitted, this.remembered(nodeId));
+    this.#proveLater(nodeId, node, node.admitted, this.#questions.remembered(nodeId));
   }
 
   #proveFirst(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, remembered: Remembered): void {
@@ -528,7 +488,7 @@ export class Admission {
     const { admitted, lateProofs } = node;
     if (admitted === undefined || lateProofs.size === 0 || clock.monotonicMs() < node.lateProofsDueMs) return;
     if (send(nodeId, admitted.boot.id, { kind: "ask-folder", boots: [...lateProofs.values()] }))
-      node.lateProofsDueMs = this.#answerDueMs;
+      node.lateProofsDueMs = this.#questions.answerDueMs;
   }
 
   #admit(nodeId: NodeId, { start, life, undo }: Applicant): void {
@@ -540,15 +500,17 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // This node now trusts the peer. Ask the peer for the last start, term and log index that it knows of each other node.
-    // An answer may reveal a rolled-back data folder. Skip nodes whose check has not reached the phase `members` yet,
-    // because `#askMembers` asks about them in that phase.
+    // This node now trusts the peer. Ask the peer what it remembers about each other node: the last process start, term and
+    // log index. An answer may reveal that the other node's data folder was rolled back.
+    //
+    // Skip a node that is not admitted and whose check is not in the phase `members`. `#askMembers` asks about that node
+    // when its check reaches that phase.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
-      if (!this.#ask(nodeId, other) || applicant?.phase !== "members") continue;
+      if (!this.#questions.ask(nodeId, other) || applicant?.phase !== "members") continue;
       applicant.awaited.set(
         nodeId,
-        this.#options.isMember(nodeId) ? this.#answerDueMs : applicant.strangersDueMs,
+        this.#options.isMember(nodeId) ? this.#questions.answerDueMs : applicant.strangersDueMs,
       );
     }
   }
@@ -568,11 +530,11 @@ export class Admission {
   }
 
   /**
-   * Checks a peer for a copied or rolled-back data folder. `start` is the state that the peer reports in its handshake.
-   * `remembered` is the state that a member saw earlier. If the two conflict, refuses the peer and returns false.
+   * Checks whether a peer runs on a copied or rolled-back data folder. Compares what the peer reports in its handshake
+   * (`start`) with what a member saw of it earlier (`remembered`). If the two conflict, refuses the peer and returns false.
    *
-   * Otherwise adds the remembered earlier process starts to `toProve`. The peer must later confirm that its folder lists
-   * them.
+   * Otherwise returns true, and adds the peer's earlier process starts from `remembered` to `toProve`. The peer must later
+   * confirm that its data folder lists these starts.
    */
   #passes(
     nodeId: NodeId,
@@ -606,8 +568,8 @@ export class Admission {
     const text = refusalText(nodeId, boot, problem);
     if (node.admitted?.boot.id === boot.id) {
       this.#withdraw(nodeId, node);
-      // If a new process of this peer is being checked (`applicant`) and fails, this node accepts the `earlier` process
-      // again. Clear `earlier`, so that the process refused here cannot come back in that way.
+      // This node may be checking a newer process of the same peer (`applicant`). If that check fails, this node normally
+      // accepts the old process (`earlier`) again. The old process is the one being refused here, so clear `earlier`.
       if (node.applicant !== undefined) node.applicant.earlier = undefined;
     }
     if (node.applicant?.start.boot.id === boot.id) {

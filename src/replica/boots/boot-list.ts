@@ -1,13 +1,15 @@
 /**
  * The file `boots` of a data folder. It lists the boots of the node. A boot is one start of the node's process, with a
- * random id. Each process appends its boot before any other node hears of the process. Later, other members refuse a
- * folder whose list lacks a boot that they remember. So a boot that other nodes may know is never changed or removed.
+ * random id. Each process appends its boot before it makes itself known to any other node.
+ *
+ * Other members remember this node's boots, and refuse the node if one of them is missing from the file. So once another
+ * node may know a boot, that boot is never changed or removed.
  *
  *     boots = "KVBT", version u8 (1), zeros to 16 bytes, boot*
  *     boot  = boot id 8 bytes, crc u32 over the id, seeded with the boot's number; the first boot has number 1
  *
- * The number of a boot is its place in the file, so one read of 12 bytes finds it in a list of any length. Even with a
- * restart every second, the file grows by only 1 MiB a day. Example: the second boot is in bytes 28 to 39.
+ * The number of a boot is its position in the list, so finding a boot takes only one read of 12 bytes. Example: the second
+ * boot is in bytes 28 to 39. Even with a restart every second, the file grows by only 1 MiB a day.
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
@@ -49,8 +51,8 @@ export class BootList {
       checkHeader(path, file.read(0, headerBytes));
       const count = Math.floor((file.size() - headerBytes) / bootBytes);
       for (let number = 1; number <= Math.max(1, count); number++) {
-        // Tolerate a damaged last record, because a crash may have interrupted its write. At least one record must be
-        // intact, though.
+        // The last record may be damaged, because a crash may have interrupted its write. Tolerate that, unless it is the
+        // only record.
         const mayBeTorn = number === count && number > 1;
         if (readBoot(file, number) === undefined && !mayBeTorn) throw damaged(path, number);
       }
@@ -79,13 +81,13 @@ export class BootList {
 
   private constructor(path: string, file: DiskFile, id: string) {
     this.#file = file;
-    // Recovery tolerates damage only in the last record of the file. If the previous process crashed, its record may not be
-    // synced yet. Sync it before appending, or a power cut could damage two records.
+    // Sync before appending. If the previous process crashed, its record may not be synced yet, and a power cut could then
+    // damage both that record and the new one. Recovery tolerates damage only in the last record of the file.
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;
-    // If a crash left the last record partly written, overwrite it. This is safe, because no other node knows of that boot:
-    // a process contacts other nodes only after its record is durable.
+    // If a crash left the last record partly written, overwrite it. No other node knows of the process start in that record,
+    // so this is safe: a process contacts other nodes only after its record is durable.
     if (last > 0 && readBoot(file, last) === undefined) last--;
     if (last > 0 && readBoot(file, last) === undefined) throw damaged(path, last);
     this.boot = { number: last + 1, id };

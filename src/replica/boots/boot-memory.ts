@@ -8,13 +8,12 @@
  *                zeros to 8 KiB
  *     node     = node id, number varint, boot id, term varint, index varint
  *
- * A boot is one start of a node's process, with a number and a random id. Each `node` describes one peer, with the
- * peer's last boot that this node has accepted (`number` is 0 if there is none). `write` counts the writes to this file. If
- * both slots are intact, the one with the higher `write` is used.
- *
- * `logBatch` is about this node's own log. Each write to the log is a batch with a number. `logBatch` is the number of
- * the last batch that was durable when the slot was written. While the node works, this number is at most a tenth of a
- * second old. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
+ * - `write` counts the writes to this file. If both slots are intact, the one with the higher `write` is used.
+ * - Each `node` describes one peer. A boot is one start of the peer's process. `number` and the random `boot id` identify
+ *   the last boot that this node has accepted. `number` is 0 if there is none.
+ * - `logBatch` tells where this node's own Raft log ends. Each write to the log is a numbered batch, and `logBatch` is the
+ *   last batch that was durable when the slot was written. While the node runs, the saved number is at most 0.1 s out of
+ *   date. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
  */
 import type { Disk, DiskFile } from "../../env/disk/disk.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
@@ -69,8 +68,8 @@ export class BootMemory {
   readonly #file: DiskFile;
   readonly #nodes: Map<NodeId, Known>;
   /**
-   * `#noted` counts the updates of the peers' records: a peer has a new process start, or a higher term. `#durable` counts
-   * how many of these updates are on disk.
+   * `#noted` counts the updates of the peers' records. A record is updated when its peer starts a new process or reaches a
+   * higher term. `#durable` is the number of these updates that are already on disk.
    */
   #noted = 0;
   #durable = 0;
@@ -79,21 +78,22 @@ export class BootMemory {
   #write: number;
   #logBatch: number;
   /**
-   * Returns the number of the last batch (one write to the Raft log) that was synced, or 0 until the log is open. This class
-   * saves that number to disk. If the log ends before that batch at the next start, the log has lost writes.
+   * Returns the number of the last synced batch (one write to the Raft log), or 0 until the log is open. This class saves
+   * that number to disk. If the next start does not find that batch in the log, the log has lost writes.
    */
   #lastBatch: () => number = () => 0;
   /**
-   * The callbacks that wait for a disk write. `noted` is the number of updates that had been made when the callback was
-   * added. `run` is called once that many updates are on disk (`#durable`).
+   * The callbacks that wait for a disk write. `noted` is the total number of updates at the time the callback was added.
+   * `run` is called when the number of updates on disk (`#durable`) reaches `noted`.
    */
   #waiting: { readonly noted: number; readonly run: () => void }[] = [];
   #isClosed = false;
   readonly #failed: (error: Error) => void;
 
   /**
-   * Durably creates the file `admitted` with no records, unless the file exists. Never call this for a node that is already
-   * in a cluster: for such a node, a missing file is a sign of data loss, and must be noticed.
+   * Durably creates the file `admitted`, in which this node remembers its peers' process starts, with no records. Does
+   * nothing if the file exists. Never call this for a node that is already in a cluster. There, a missing file is a sign of
+   * data loss, and a new file would hide it.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;
@@ -145,8 +145,8 @@ export class BootMemory {
   }
 
   /**
-   * The serial number of a write to the Raft log that was certainly synced, or 0 if none is known. If the log ends before
-   * this write, the log was rolled back or has lost files.
+   * The serial number of a write to the Raft log that is known to be synced, or 0 if none is known. If the log on disk ends
+   * before this write, the log was replaced by an older copy or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
@@ -154,7 +154,7 @@ export class BootMemory {
 
   /**
    * Makes this class also save where the Raft log ends, so that the next start can detect a log that has lost data.
-   * `lastBatch` must return the serial number of the last synced write to the log.
+   * `lastBatch` must return the number of the last batch (one write to the log) that was synced.
    */
   followLog(lastBatch: () => number): void {
     this.#lastBatch = lastBatch;
@@ -205,7 +205,10 @@ export class BootMemory {
     this.#isIndexNew = true;
   }
 
-  /** Calls `run` when all earlier changes by `admit` and `noteTerm` are on disk: at once if they already are. */
+  /**
+   * Calls `run` once all changes that `admit` and `noteTerm` have made so far are on disk. If they already are, calls it at
+   * once.
+   */
   whenDurable(run: () => void): void {
     if (this.#durable === this.#noted) run();
     else this.#waiting.push({ noted: this.#noted, run });
@@ -237,8 +240,8 @@ export class BootMemory {
   }
 
   /**
-   * Called at a clean shutdown. Durably records where the Raft log ends. If the log ends earlier at the next start, it was
-   * rolled back. Does nothing while `flush` is still writing the file.
+   * Called at a clean shutdown. Durably records where the Raft log ends. If the next start finds a shorter log, it knows
+   * that the log was rolled back. Does nothing while `flush` is still writing the file.
    */
   writeEnd(): void {
     if (this.#isWriting || this.#lastBatch() <= this.#logBatch) return;

@@ -1,24 +1,25 @@
 /**
- * The messages that members exchange to detect a copied or rolled-back data folder. Each folder lists its boots: the starts
- * of the node's process, each with a number and a random id. A message is a frame with `method.boots` and this body:
+ * The messages that members exchange to detect a copied or rolled-back data folder. A boot is one start of the node's
+ * process, and has a number and a random id. Each folder has a list of its boots. A message is a frame with `method.boots`
+ * and this body:
  *
  *     message       = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused | askRelease | releaseAnswer
- *     askFolder     = kind u8 (1), count u8, boot*            does your list hold these boots? Without boots: are you alive?
+ *     askFolder     = kind u8 (1), count u8, boot*            are these boots in your list? With count 0: are you alive?
  *     folderAnswer  = kind u8 (2), count u8, (boot, held u8)*
  *     askMember     = kind u8 (3), node id                    what do you remember of this node?
  *     memberAnswer  = kind u8 (4), node id, remembered
- *     waiting       = kind u8 (5)                             an earlier process of your node still answers
- *     refused       = kind u8 (6), text                       this member does not admit you; the text says why, for people
- *     askRelease    = kind u8 (7), node id, boot id           askMember, and: give up each other process of this node
+ *     waiting       = kind u8 (5)                             wait: an earlier process of your node still answers
+ *     refused       = kind u8 (6), text                       this member does not admit you; the text is the reason
+ *     askRelease    = kind u8 (7), node id, boot id           like askMember, with one more request: see below
  *     releaseAnswer = kind u8 (8), node id, boot id, released u8, remembered
  *     remembered    = admitted, replicated, term varint, index varint
  *     boot          = number varint, boot id
  *     admitted, replicated = boot                             see `Remembered` in boot-rules.ts; all zeros if unknown
  *
- * `askRelease` asks a member to ignore all processes of the node except the one with this boot id. The member answers with
- * `released` 0 while another process of the node may still run. The kinds 7 and 8 need feature level 4.
+ * `askRelease` also asks a member to ignore all processes of the node except the one with this boot id. The member answers
+ * with `released` = 0 as long as another process of the node may still be running. The kinds 7 and 8 need feature level 4.
  *
- * Example, a question about boot 3: 01 01 03 0123456789ABCDEF.
+ * Example, `askFolder` for boot number 3: 01 01 03 0123456789ABCDEF.
  */
 import { unreachable } from "../../lib/assert.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";

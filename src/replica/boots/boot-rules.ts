@@ -6,8 +6,8 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
  */
 export interface Remembered {
   /**
-   * The peer's latest boot (process start) that passed this member's checks. A data folder lists all its boots in order. If
-   * the peer's folder still lists this boot, it also lists the earlier ones. So the member need not remember those.
+   * The peer's latest boot (process start) that passed this member's checks. Remembering only the latest one is enough: a
+   * data folder lists all its boots in order, so a folder that lists this boot also lists the earlier ones.
    */
   readonly admitted: Boot | undefined;
   /** The latest start of the peer's process that the cluster has recorded in its replicated state. */
@@ -26,11 +26,11 @@ export type BootProblem =
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Detects that a peer's data folder is a copy or was rolled back. Returns the problem, or undefined. Example: the peer
- * started with term 5 (`start`), but a member saw it vote in term 7 before that (`remembered`).
+ * Detects that a peer's data folder is a copy or was rolled back. Returns the problem, or undefined. Example: a member saw
+ * the peer vote in term 7 (`remembered`), but the peer later restarts with term 5 (`start`).
  *
- * If the member has already accepted this same process, term and log index are not compared. They may have grown since the
- * process started.
+ * If the member has already accepted this same process, term and log index are not compared. The process may have advanced
+ * since its start, so `remembered` may correctly be ahead of `start`.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;
@@ -54,7 +54,7 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** Whether a data folder's list of boots (process starts) can contain `other`, if that list ends with `own`. */
+/** Whether the boot (process start) `other` can be in the list of boots of a data folder whose latest boot is `own`. */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

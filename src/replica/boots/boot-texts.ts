@@ -25,8 +25,8 @@ export function refusalText(nodeId: NodeId, boot: Boot, problem: BootProblem): s
 }
 
 /**
- * Returns a message for the operator: two running processes have the same node id, and the process `waiting` must wait until
- * the other one ends. `reason` is a sentence that names the member that has admitted the other process.
+ * Returns the message that tells the operator that two running processes have the same node id. `waiting` is the process
+ * that must wait until the other one ends. `reason` is a sentence that says which member has admitted the other process.
  */
 export function duplicateText(nodeId: NodeId, waiting: Boot, reason: string): string {
   return (

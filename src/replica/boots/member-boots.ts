@@ -41,18 +41,21 @@ export interface MemberBootsOptions {
 }
 
 /**
- * This node remembers which peers it has already warned about, and which it has sent a refusal. Each such set holds at most
- * this many peers. Without a limit, processes with invented node ids could fill the memory or flood the log.
+ * The maximum size of the sets that record which peers this node has already logged a warning about, or has already sent a
+ * refusal to. Without a limit, processes with invented node ids could fill the memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** The delay in ms before this node disconnects a refused process, so that the process can read the reason. */
 const hangUpAfterMs = 100;
 /**
- * Once in this many ticks, this node saves to disk the log index that each peer has acknowledged. With these indexes, it
- * notices if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
+ * The interval, in ticks, at which this node saves to disk the log index that each peer has acknowledged. The saved indexes
+ * let it notice if a peer later loses entries. Saving more often would slow down the syncs of the Raft log.
  */
 const indexEveryTicks = 2;
-/** From this feature level on, members understand the message `ask-release`. */
+/**
+ * The lowest feature level at which members understand `ask-release`. That message asks a member to ignore all processes of
+ * a node except one.
+ */
 const releaseLevel = 4;
 
 /**
@@ -73,7 +76,7 @@ export class MemberBoots {
   /** The peers that refuse this node because its data folder seems to be copied or rolled back, with their error texts. */
   readonly #refusedBy = new Map<NodeId, string>();
   readonly #waitNotices = new Set<NodeId>();
-  /** The boot ids of the refused processes to which this node has already sent the reason for the refusal. */
+  /** The boot ids of the peer processes that this node has refused and has already told why. */
   readonly #toldProcesses = new Set<string>();
   /** The peers that have said that they refuse this process. Used to log only one warning for each of them. */
   readonly #refusalNotices = new Set<NodeId>();
@@ -86,8 +89,8 @@ export class MemberBoots {
   #isCondemned = false;
   #ticks = 0;
   /**
-   * Once per term, a leader proposes the members' process starts (boots) that the replicated state still lacks. This is the
-   * last term in which this node has done that check.
+   * The last term in which this node, as leader, has looked for boots (process starts) of members that the replicated state
+   * lacks. A leader does this at least once per term, and proposes the missing boots.
    */
   #proposedTerm = 0;
   #isProposalDue = true;
@@ -120,7 +123,7 @@ export class MemberBoots {
 
   /**
    * Called when a peer connects. Returns a refusal if this node already knows that the peer's data folder is a copy or was
-   * rolled back. If the result is undefined, the caller must call `met`, which starts to check the peer's folder.
+   * rolled back. Otherwise returns undefined, and the caller must then call `met` to start the check of the peer's folder.
    */
   refusalOf(nodeId: NodeId, bootId: string): { code: RefusalCode; text: string } | undefined {
     const text = this.#admission.refusalOf(nodeId, bootId);
@@ -147,12 +150,15 @@ export class MemberBoots {
   }
 
   /**
-   * Called when a peer has accepted a connection from this node. Returns false if the caller must close the connection: the
-   * peer is still forming the cluster, or this node has already told the peer's process that it is refused.
+   * Called when a peer has accepted a connection from this node. Returns false if the caller must close the connection,
+   * which happens in two cases:
+   * - The peer is still forming the cluster.
+   * - This node refuses the peer's process, and has already told it so.
    */
   answered(nodeId: NodeId, start: ProcessStart | undefined): boolean {
     this.#refusedBy.delete(nodeId);
-    // A peer that is still forming the cluster sends no `start`, so it cannot be checked yet. Disconnect, and retry later.
+    // `start` identifies the peer's process. A peer that is still forming the cluster sends none, so this node cannot check
+    // that peer yet. Disconnect, and retry later.
     if (start === undefined) return false;
     const refusal = this.refusalOf(nodeId, start.boot.id);
     if (refusal === undefined) this.met(nodeId, start);
@@ -163,10 +169,11 @@ export class MemberBoots {
 
   /**
    * Called when a peer reports that this node's data folder is a copy or was rolled back. This node marks the folder as
-   * unusable and stops in two cases:
+   * unusable and stops if one of these is true:
    *
    * - A majority of the voters has reported it.
-   * - One voter reports it with `isFinal`, which means that the voter leads and has committed an entry in its term.
+   * - A voter reports it with `isFinal`. That flag means that the voter is the leader, and has committed an entry in its
+   *   term.
    */
   refusedBy(nodeId: NodeId, isFinal: boolean, text: string): void {
     const { raft, nameOf, log } = this.#options;
@@ -187,18 +194,19 @@ export class MemberBoots {
   // ---- messages ----
 
   /**
-   * Returns true if a received message may go to Raft now. Returns false in two cases:
+   * Returns true if a received message may be passed to Raft now. Returns false in two cases:
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
-   * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node writes
-   *   the term to disk, and then passes the message to `later`. If the sender ever restarts with a lower term, this node
-   *   knows that the sender's data folder was rolled back.
+   * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node first
+   *   writes the term to disk, and then passes the message to `later`. The saved term lets this node detect a rolled-back
+   *   data folder, if the sender ever restarts with a lower term.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
-    // For a pre-vote request, call `isAdmitted` instead of `counts`, so that the sender's admission can still be undone. A
-    // pre-vote changes no Raft state, and a process that waits for its admission sends pre-votes all the time.
+    // For a pre-vote request, call `isAdmitted` and not `counts`. Both check that this node has accepted the sender's
+    // process, but after `counts` the acceptance can no longer be undone. A pre-vote must not have that effect: it changes
+    // no Raft state, and a process that waits to be accepted sends pre-votes all the time.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "heartbeat") {
@@ -248,16 +256,16 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues the checks of whether a restarted peer uses a rolled-back data folder. Also
-   * saves what future checks need:
-   * - This node writes what it knows about its peers to disk.
+   * Called several times a second. Continues to check whether restarted peers use a data folder that was rolled back. Also
+   * saves the facts that such checks will need after later restarts:
+   * - This node saves to disk what it knows about its peers.
    * - A leader writes each member's latest boot (process start) to the Raft log.
    */
   tick(): void {
     this.#warnings.check();
     this.#admission.tick();
-    // The leader records each member's latest process start in the replicated state. It looks for missing starts once per
-    // term, and again when a peer's new process has passed the check of its data folder.
+    // On the leader, propose the members' latest process starts (boots) that the replicated state does not have yet. Do this
+    // once per term, and again whenever this node has accepted a new process of a peer (`#isProposalDue`).
     const { raft } = this.#options;
     if (raft.isLeader && (this.#isProposalDue || this.#proposedTerm !== raft.term)) this.#propose();
     if (++this.#ticks % indexEveryTicks === 0) this.#options.folder.memory.flush();
@@ -298,9 +306,9 @@ export class MemberBoots {
   }
 
   /**
-   * Proposes a log entry that records each member's latest process start (boot) that this leader has accepted. If a member's
-   * data folder later lacks the recorded start, the folder was rolled back. The start is in the log so that even a node that
-   * joins later can detect this.
+   * Proposes a log entry that records the latest boot (process start) of each member, as accepted by this leader. This helps
+   * to detect a rolled-back data folder: such a folder does not know the recorded boot. Because the boots are in the Raft
+   * log, even a node that joins later can make this check.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;

@@ -3,14 +3,14 @@ import type { Boot, ProcessStart } from "../../rpc/hello.ts";
 import { LifeCheck, type LifeCheckOptions } from "./life-check.ts";
 
 /**
- * A peer's new process that is being checked. This node accepts its Raft messages only after it has passed these phases, in
- * this order:
+ * A peer's new process that is being checked. This node accepts Raft messages from the process only after the process has
+ * passed these phases, in this order:
  *
- * - `earlier`: this node waits until the peer's previous process has stopped answering. If another member still accepts that
- *   process (`heldBy`), this node also waits for that member to drop it.
- * - `folder`: the peer proves that its data folder lists each of its boots (starts) that this node remembers.
+ * - `earlier`: this node waits until the peer's previous process has stopped answering. If another member (`heldBy`) still
+ *   accepts the previous process, this node also waits until that member stops accepting it.
+ * - `folder`: the new process proves that its data folder lists every boot (start) of the peer that this node remembers.
  * - `sync`: this node saves the peer's new boot to disk.
- * - `members`: the other members stop accepting the previous process, and say what they remember of the peer.
+ * - `members`: the other members stop accepting the previous process, and report what they remember about the peer.
  */
 export interface Applicant {
   readonly start: ProcessStart;
@@ -23,8 +23,9 @@ export interface Applicant {
   /** When this node last sent `ask-folder` to the peer (monotonic clock, in ms). Used for retries. */
   askedAtMs: number;
   /**
-   * Earlier boots (process starts) of the peer that members remember, by boot id. The peer has yet to confirm that its data
-   * folder lists them. If one is missing there, the folder is a copy or was rolled back.
+   * The peer's earlier boots (process starts) that still have to be checked, by boot id. Members remember these boots, so
+   * the peer must confirm that its data folder lists them too. If one is missing there, the folder is a copy or was rolled
+   * back.
    */
   readonly toProve: Map<string, Boot>;
   /**
@@ -33,20 +34,20 @@ export interface Applicant {
    */
   readonly awaited: Map<NodeId, number>;
   /**
-   * The deadline in `awaited` for each node that connects during the check and is not a known member. These nodes share one
-   * deadline. If each got its own, new nodes could keep connecting and delay the check for ever.
+   * One shared deadline for the answers of all non-members that connect during the check. `awaited` uses it for each of
+   * them. With separate deadlines, new nodes could keep connecting and delay the check for ever.
    */
   strangersDueMs: number;
   /**
-   * The data for restoring the peer's previously saved boot if the check fails. Undefined before the phase `sync`, which
-   * saves the new boot.
+   * If the check fails, this node uses this data to restore its old record of the peer's boot (process start). Undefined
+   * until the phase `sync`, which overwrites that record with the new boot.
    */
   undo: Undo | undefined;
   /** Checks with pings whether this process still runs. Used when another process claims the same node id. */
   readonly life: LifeCheck;
   /**
-   * The members to which this node has sent `ask-release`, which asks them to stop accepting the peer's other processes.
-   * Members that are too old for this message get `ask-member` instead, and are not in this set.
+   * The members to which this node has sent `ask-release`. That message asks a member to stop accepting the peer's other
+   * processes. A member whose kvraft version is too old for it gets `ask-member` instead, and is not in this set.
    */
   readonly askedToRelease: Set<NodeId>;
   heldBy: Hold | undefined;
@@ -63,33 +64,33 @@ export interface NodeProcesses {
   /** Checks with pings whether the most recently accepted process of this peer still runs. */
   life: LifeCheck | undefined;
   /**
-   * The peer's boot (process start) that this node had on disk before it saved the boot of `admitted`. If this node refuses
-   * `admitted` later, it restores the old boot. Cleared at the first Raft message from `admitted`, except for a pre-vote
-   * request.
+   * The data for undoing the acceptance of the process `admitted`. When this node accepts a process, it saves that process's
+   * boot (start) to disk, in place of the previous boot. If it refuses the process later, it restores the previous boot from
+   * here. The first Raft message from `admitted` clears this field, unless the message is a pre-vote request.
    */
   undo: Undo | undefined;
   applicant: Applicant | undefined;
   /**
-   * The members that have confirmed that they ignore all processes of this peer, except the one that this node checked last.
-   * See `ask-release` in boot-messages.ts.
+   * The members that have promised to ignore all processes of this peer except one: the process that this node checked last.
+   * A member promises this in its answer to `ask-release` (boot-messages.ts).
    */
   readonly releasedBy: Set<NodeId>;
   /** The peer's processes that wait to be checked, next one first. This node checks only one process of a peer at a time. */
   waiting: ProcessStart[];
   refused: { readonly bootId: string; readonly text: string } | undefined;
   /**
-   * Earlier boots (process starts) of the peer that this node asks it about after it has already accepted the peer. The peer
-   * has yet to confirm that its data folder lists them. If one is missing there, the folder was rolled back.
+   * Earlier boots (process starts) of an already accepted peer that this node still has to verify. This node asks the peer
+   * whether its data folder lists these boots. If one is missing, the folder was rolled back.
    */
   readonly lateProofs: Map<string, Boot>;
   /**
-   * When this node asks the peer again whether its data folder lists the boots in `lateProofs` (monotonic clock, in ms). It
-   * repeats the question because the earlier one may have been lost.
+   * The time at which to ask the peer again whether its data folder lists the boots in `lateProofs` (monotonic clock, in
+   * ms). The question is repeated because a message can be lost.
    */
   lateProofsDueMs: number;
   /**
-   * The members that have not yet answered this node's question about the peer's last known start, term and log index. The
-   * value is the time at which to ask that member again (monotonic clock, in ms).
+   * This node asks the other members what they remember about the peer: its last start, term and log index. This map holds
+   * the members that have not answered yet, each with the time to ask again (monotonic clock, in ms).
    */
   readonly unanswered: Map<NodeId, number>;
 }
@@ -157,8 +158,8 @@ export function noProcesses(): NodeProcesses {
 }
 
 /**
- * At most this many processes of one peer may wait to be checked. Above this limit, the oldest are dropped. They are gone
- * anyway, because only a few processes of one node can be connected at a time.
+ * At most this many processes of one peer may wait to be checked. Above this limit, the oldest are dropped. This is
+ * harmless: only a few processes of one node can be connected at a time, so the oldest are no longer connected.
  */
 const waitingMax = 8;
 

@@ -4,7 +4,7 @@ import { method } from "../../rpc/method.ts";
 import type { Peers } from "../peers/peers.ts";
 import { type BootMessage, encodeBootMessage } from "./boot-messages.ts";
 
-/** The connections that other nodes have dialled to this node. */
+/** The incoming connections from other nodes. */
 export interface AcceptedPeers {
   /**
    * Sends a message to a peer, on a connection that the peer has opened. `bootId` selects one process of that peer: each
@@ -25,8 +25,9 @@ export interface AcceptedPeers {
 }
 
 /**
- * Sends messages to one process of a peer, chosen by its boot id, because two processes may claim the same node id. Uses an
- * incoming or outgoing connection. The process need not have passed the checks in admission.ts.
+ * Sends messages to one specific process of a peer. Two processes may claim the same node id, so the process is chosen by
+ * its boot id. Uses an incoming or outgoing connection. Also works for a process that has not passed the checks in
+ * admission.ts.
  */
 export class ProcessLinks {
   readonly #peers: () => Peers;

@@ -34,16 +34,16 @@ import { newId } from "./ids.ts";
  *
  * - `identity`: which node the folder belongs to
  * - `LOCK`: keeps other processes out
- * - `boots`: the boots of this node, which are the starts of its process
- * - `admitted`: what this node remembers of each other node: its last start, term and log index
+ * - `boots`: the list of this node's process starts
+ * - `admitted`: the last known process start, term and log index of each other node
  * - `log`: the Raft log
  * - `store`: the store
- * - `condemned`: exists only if the state was not the same as that of a majority
+ * - `condemned`: exists only if this node's replicated state was found to differ from that of a majority
  * - `condemned-boots`: exists only if the folder is a copy, or was rolled back to an earlier state
  *
  * When one of the last two files exists, no server may use the folder.
  *
- * Opening fails, without changing anything, if the folder belongs to another node or its parts contradict each other.
+ * Opening fails, without changing anything, if the folder belongs to another node or its files contradict each other.
  */
 export class DataFolder {
   readonly identity: Identity;
@@ -55,8 +55,8 @@ export class DataFolder {
   readonly #report: (line: string) => void;
   #log: Persister | undefined;
   /**
-   * Called when `memory` (the `BootMemory`) cannot write its file. That file records the last known process start, term and
-   * log index of each peer.
+   * Called when `memory` fails to write its file, in which it keeps the last known process start, term and log index of each
+   * peer.
    */
   failed: (error: Error) => void = () => {};
 
@@ -257,8 +257,9 @@ export function condemnationOf(disk: Disk, dataDir: string): { what: Condemned; 
 }
 
 /**
- * Creates the files `boots` (all starts of this node) and `admitted` (its records of its peers), if they are missing.
- * Never call this for a node that is already in a cluster: empty files would hide that its folder has lost data.
+ * Creates two files if they are missing: `boots`, which lists all starts of this node, and `admitted`, which holds what this
+ * node knows about its peers. Never call this for a node that is already in a cluster. There, a missing file means that the
+ * folder has lost data, and a new empty file would hide that.
  */
 export function createBoots(disk: Disk, dataDir: string): void {
   BootList.create(disk, dataDir);
@@ -270,8 +271,8 @@ export function corruptLog(dataDir: string, why: string): KvraftError {
 }
 
 /**
- * The log entry (index and term) that counts as the last applied one in a store that was restored from a backup. The log of
- * the new cluster begins after this entry.
+ * The last applied log entry (index and term) of a store that was restored from a backup. The backup acts as a Raft snapshot
+ * at this entry, so the log of the new cluster begins at index 2.
  */
 export const restoredEntry: Applied = { index: 1, term: 1 };
 
@@ -313,8 +314,8 @@ function removeLeftovers(
 }
 
 /**
- * Creates and saves the node id of a folder that was restored from a backup. This happens only at the first start. So if an
- * operator copies the folder before that start, each copy becomes a different node.
+ * Creates and saves the node id of a folder that was restored from a backup. This happens at the server's first start, not
+ * during the restore. So if an operator copies the folder before that start, each copy becomes a different node.
  */
 function startPrepared(env: Env, config: ServerConfig, { place, origin }: FolderIdentity): Identity {
   const identity = aloneIdentity(place, newId(env) as NodeId, origin);
@@ -368,7 +369,8 @@ function checkHasLog(disk: Disk, dataDir: string): void {
  * begun to form one, or a backup was restored to form one.
  *
  * If the folder already belongs to a cluster, `--join` is ignored, so that all servers can share one command line. If this
- * server helped to form that cluster, it logs a note, because the operator may have meant another cluster.
+ * server is a founding member of that cluster, it also logs a note, because the operator may have wanted to join a different
+ * cluster.
  */
 function checkMayJoin(
   dataDir: string,

@@ -1,18 +1,18 @@
 /**
- * The file `identity`, which says to which node and cluster a data folder belongs. It is always replaced as a whole, and
- * has this format:
+ * The file `identity`, which says to which node and cluster a data folder belongs. It is always replaced as a whole, and has
+ * this format:
  *
  *     identity = "KVID", version u8 (5), state u8, place varint, node id, cluster id, members, origin, crc u32
  *     state    = alone 1 | forming 2 | formed 3 | joined 4 | restoring 5 | prepared 6
  *     origin   = 0 u8 | 1 u8, checksum text, servers text, level u16
  *
- * `place` is this server's zero-based index in the configured list of servers.
+ * `place` is this server's zero-based index in the configured list of servers. The CRC covers all bytes before it.
  *
- * In the state `alone` the cluster id is zeros, and there are no members. In the states `restoring` and `prepared` the
- * node id is zeros, too.
+ * In the state `alone` the cluster id is zeros, and there are no members. In the states `restoring` and `prepared` the node
+ * id is zeros, too.
  *
- * The origin is the backup that the state comes from, and the list of servers for which the folder was prepared. The
- * folder keeps the origin after its cluster was formed. The CRC covers all bytes before it.
+ * Only a folder that was restored from a backup has an `origin`. It holds the backup's checksum and feature level, and the
+ * new cluster's list of servers. The folder keeps the origin after its cluster was formed.
  *
  * Example: place 1, prepared from the backup with checksum "a1b2" and level 1 for the servers a:1 and b:1.
  *

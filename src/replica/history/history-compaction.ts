@@ -27,18 +27,24 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/** How many times per `History.leastMs` (one minute) the leader looks for old revisions to discard: every 5 s. */
+/**
+ * How often the leader looks for old revisions to discard, as a number of times per `History.leastMs`. That period is one
+ * minute, so the leader looks every 5 s.
+ */
 const looksPerLeast = 12;
 /**
- * The leader delays discarding a revision while clients still read it, but for at most this many times `History.leastMs`
- * (one minute).
+ * While clients still read an old revision, the leader delays discarding it. This is the longest delay, as a multiple of
+ * `History.leastMs` (one minute): 10 minutes.
  */
 const heldLeasts = 10;
-/** The history may grow to this multiple of its size limit while the leader keeps old revisions that clients still read. */
+/**
+ * Normally the leader discards old revisions when the history exceeds its size limit. If clients still read those revisions,
+ * the leader waits until the history reaches this multiple of the limit.
+ */
 const heldBytesFactor = 2;
 /**
- * A new leader treats all revisions as in use for this fraction of `History.leastMs`: half of one minute, so 30 s. It cannot
- * know which revisions the clients are reading until they reconnect.
+ * How long a new leader keeps all old revisions, as a fraction of `History.leastMs` (one minute): 30 s. Until the clients
+ * have reconnected, the leader cannot know which revisions they are still reading.
  */
 const newLeaderLeasts = 0.5;
 
@@ -62,8 +68,8 @@ export class HistoryCompaction {
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
   /**
-   * The last memtable flush that this class requested, and when (`atMs`). That flush lets the store free the history before
-   * `revision`.
+   * The last memtable flush that this class requested. `atMs` is the time of the request. After that flush, the store can
+   * free the disk space of the history before `revision`.
    */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
@@ -129,9 +135,9 @@ export class HistoryCompaction {
   }
 
   /**
-   * Requests a memtable flush after old revisions were discarded, so that the store can free their disk space. It can do so
-   * only after a flush has saved the new `compactRevision`, and an idle store rarely flushes by itself. Requests at most one
-   * flush every `history.leastMs` ms.
+   * Requests a memtable flush after old revisions were discarded. The store can free their disk space only after a flush has
+   * saved the new `compactRevision`, and an idle store rarely flushes by itself. Requests at most one flush every
+   * `history.leastMs` ms.
    */
   #freeSpace(nowMs: number): void {
     const { history, machine, driver } = this.#options;

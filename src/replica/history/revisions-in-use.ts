@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 
 /**
- * A revision counts as in use for `useMs` after a client has read it. `RevisionsInUse` splits that time into this many
- * periods, and remembers only the lowest revision that was read in each.
+ * The number of equal periods into which `RevisionsInUse` splits `useMs`, the time for which a revision counts as in use
+ * after a client has read it. For each period, the class remembers only the lowest revision that was read.
  */
 const parts = 8;
 

@@ -12,15 +12,16 @@ interface Note {
   readonly listed: string;
   readonly address: string;
   /**
-   * Undefined while this node dials the member at the new `address`. If such a dial fails, this node goes back to `listed`,
-   * and does not accept `address` again before this time (monotonic ms).
+   * The earliest time (monotonic ms) at which this node may try the new `address` again. It is set when a dial to `address`
+   * fails, and the node then goes back to `listed`. Undefined while `address` is in use.
    */
   readonly notBeforeMs: number | undefined;
 }
 
 /**
- * For how many ms this node ignores a member's new address after a dial to that address has failed. Meanwhile it uses the
- * address in the list of members. Without this pause, the node would keep switching between the two addresses.
+ * How long, in ms, this node ignores a member's new address after it has failed to connect to it. During that time it uses
+ * the member's old address, from the list of members. Without this pause, the node would keep switching between the two
+ * addresses.
  */
 const retryAfterMs = 5_000;
 
@@ -57,8 +58,8 @@ export class AddressBook {
   }
 
   /**
-   * Call when a dial to `address` did not reach the member. If `address` is the new address that this book holds for the
-   * member, the book falls back to the address in the list of members, and returns true.
+   * Call when a dial to `address` did not reach the member. If `address` is the member's new address, later dials use its
+   * old address from the list of members again. Returns true in that case.
    */
   missed(member: Member, address: string): boolean {
     const note = this.#noteOf(member);

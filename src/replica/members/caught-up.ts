@@ -2,7 +2,8 @@ import type { Progress } from "../../raft/progress.ts";
 import { windowBytesMax } from "../replica-limits.ts";
 
 /**
- * A learner may become a voter when it is at most this many log entries behind. It can catch up on so few entries quickly.
+ * A learner may become a voter when it is at most this many log entries behind. The number is small enough for the learner
+ * to catch up quickly.
  */
 const learnerLagEntriesMax = 5_000;
 /**

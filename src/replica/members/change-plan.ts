@@ -81,8 +81,8 @@ function problemOf(members: Members, { promote, remove, replace }: ChangeMembers
 }
 
 /**
- * Returns an error text if a request names a member by node id and address, but the member has a different address now. The
- * operator may then mean another member, which has taken over the given address.
+ * Returns an error text if a request gives both a member's node id and its address, but that member now has a different
+ * address. The request is then ambiguous: the operator may mean another member, which now has the given address.
  */
 function problemOfAddress(members: Members, { nodeId, address }: NamedMember): string | undefined {
   const found = members.list.find((member) => member.nodeId === nodeId);

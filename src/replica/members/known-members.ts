@@ -85,7 +85,7 @@ export class KnownMembers {
   }
 
   /**
-   * Remembers the node that sends a snapshot, so that this node connects to it like to a peer. Returns true if its id or
+   * Adds `source`, the node that sends a snapshot to this node, to the peers that this node dials. Returns true if its id or
    * address differs from that of the previous sender.
    */
   dialSource(source: PeerAddress): boolean {
@@ -95,8 +95,8 @@ export class KnownMembers {
   }
 
   /**
-   * Removes the snapshot's sender, which `dialSource` has added, from the peers to dial. Call it after the snapshot is
-   * installed. From then on, this node dials the sender only if it is in the list of members.
+   * Undoes `dialSource`, which added the sender of a snapshot to the peers that this node connects to. Call it after the
+   * snapshot is installed. From then on, this node connects to the sender only if the sender is in the list of members.
    */
   forgetSource(): void {
     this.#source = undefined;

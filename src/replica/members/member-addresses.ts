@@ -30,10 +30,11 @@ export interface MemberAddressesOptions {
 
 /**
  * Chooses the address at which this node dials each member. Normally this is the address in the list of members. If the
- * member has moved, it is the newly discovered address. A node may have one address for peers and another for clients. A
- * method uses the address for peers, unless its name contains `client`.
+ * member has moved, it is the newly discovered address. A node may have one address for peers and another for clients.
+ * Methods with `client` in their name use the address for clients; all others use the address for peers.
  *
- * Only the id identifies a member. Two members may swap addresses, or a new node may take the address of a dead one.
+ * An address does not identify a member; only the node id does. Two members may swap addresses, or a new node may take the
+ * address of a dead one.
  */
 export class MemberAddresses {
   readonly #options: MemberAddressesOptions;
@@ -86,8 +87,8 @@ export class MemberAddresses {
   }
 
   /**
-   * Records `address` as a peer's current address. Call it when the peer has announced the address in a handshake, or when
-   * this node has reached the peer there.
+   * Records `address` as a peer's current address, unless this node's connection to the peer already works. Call it when the
+   * peer has announced the address in a handshake, or when this node has reached the peer at that address.
    */
   met(nodeId: NodeId, address: string | undefined): void {
     const member = this.#find(nodeId);

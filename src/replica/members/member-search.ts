@@ -9,14 +9,18 @@ export interface MemberSearchOptions {
   readonly env: { readonly clock: Clock; readonly net: Net };
   readonly clusterId: string;
   /**
-   * Returns the addresses at which to look for members that may have moved. Returns none while all members are connected.
+   * Returns the addresses at which to look for members that may have moved. The list is empty while all members are
+   * connected.
    */
   readonly places: () => readonly Address[];
   /** Called when a node of this cluster has answered at this address. */
   readonly met: (nodeId: NodeId, address: string) => void;
 }
 
-/** How often this node searches for unreachable members at other addresses, in ms. Each search tries all candidates. */
+/**
+ * The interval, in ms, at which this node looks for unreachable members that may have moved to a new address. Each time, it
+ * dials all candidate addresses.
+ */
 const everyMs = 500;
 
 /**

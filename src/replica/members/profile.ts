@@ -35,7 +35,7 @@ export function ownProfile({ servers, me }: ServerConfig, level: number): Profil
   return profileOf(servers[me]!, level);
 }
 
-/** `host:port` where the other members find a node. */
+/** Returns the `host:port` at which the other members connect to a node. */
 export function peerAddressIn({ address, peerAddress = address }: Profile): string {
   return peerAddress;
 }

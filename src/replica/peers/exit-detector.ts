@@ -10,26 +10,26 @@ export interface DialResult {
 }
 
 /**
- * Detects that a peer's process has exited, so that an election can begin without waiting for a timeout. The evidence is
- * the result of redialling the peer after a lost connection. A false alarm would start a needless election, so only
- * certain exits are reported. The possible results, and what each means:
+ * Detects that a peer's process has exited, so that an election can begin without waiting for a timeout. After a lost
+ * connection, this node dials the peer again, and this class looks at the result. It reports an exit only when it is sure,
+ * because a false alarm would start a needless election. The possible results, and what each means:
  *
  *     nothing listens at the address         the process has ended
  *     another node answers                   the process has ended
  *     the same node answers                  nothing is reported: the connection was reset, or the node has started
  *                                            again and may lead already
- *     no answer                              nothing is reported: a network that is cut looks the same
+ *     no answer                              nothing is reported: a network partition looks the same
  *     closed before the hello was answered   the next dial decides
  *
- * There is at most one report for each lost connection, within `detectMsMax`. Later the report would be of no use, and
- * the node may have come back and lead again.
+ * An exit is reported at most once for each lost connection, and only within `detectMsMax` after the loss. A later report
+ * would be useless, and the peer may have restarted and become leader again by then.
  */
 export class ExitDetector {
   readonly #clock: Clock;
   readonly #nodeId: NodeId;
   /**
-   * When this node stops trying to find out whether the peer has exited (monotonic clock, in ms). Set when a connection is
-   * lost. Undefined while this node is not trying.
+   * The deadline for finding out whether the peer's process has exited (monotonic clock, in ms). Set when a connection is
+   * lost. Undefined while no such check is running.
    */
   #untilMs: number | undefined = undefined;
 
@@ -71,8 +71,8 @@ export class ExitDetector {
 }
 
 /**
- * After a connection to a peer is lost, this node tries for at most this many ms to find out whether the peer's process has
- * exited. Knowing that lets it start an election early. A later result is useless, because the normal election timeout has
- * passed by then.
+ * After a connection to a peer is lost, this node spends at most this many ms checking whether the peer's process has
+ * exited. If it has, this node can start an election early. Checking for longer is useless, because the normal election
+ * timeout has passed by then.
  */
 const detectMsMax = 1000;

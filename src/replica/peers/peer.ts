@@ -132,8 +132,8 @@ export class Peer {
   }
 
   /**
-   * Whether this node has an outgoing connection to a certain process of the peer. `bootId` identifies that process.
-   * Only the `control` connection counts, not the one for log entries.
+   * Whether this node has an outgoing connection to the peer's process that `bootId` identifies. Checks only the `control`
+   * connection, not the separate connection for log entries.
    */
   isDialled(bootId: string): boolean {
     return this.#isVerified.control && this.#boots.control === bootId;
@@ -253,8 +253,8 @@ export class Peer {
     // Ignore the loss of a connection on which the peer's identity was not verified: such a connection was never in use.
     if (!this.#isVerified[purpose]) return;
     this.#isVerified[purpose] = false;
-    // The peer's process may have exited. The exit detector finds this out from the next attempts to connect.
-    // Do not start it if the peer only stopped answering (`wasSilent`): the cause may be a network partition.
+    // Start the exit detector: it uses the next attempts to reconnect to find out whether the peer's process has exited. Do
+    // not start it if the peer only stopped answering (`wasSilent`), because the cause may be a network partition.
     if (purpose === "control" && !wasSilent) this.#exitDetector.lost();
     this.#tell(text);
   }
@@ -263,8 +263,9 @@ export class Peer {
     const isGone = purpose === "control" && this.#exitDetector.hasExited(failure);
     const { reply } = failure;
     this.#tell(failure.text);
-    // The dial failed, so the peer may have moved: report the address as wrong. Do not report it if the peer itself replied.
-    // Also do not report it if the connection closed before any reply ("hang-up"), because that proves nothing.
+    // The dial failed, so the peer may have moved: report that it was not found at this address. There are two exceptions.
+    // If the peer itself replied, the address is right. If the connection closed before any reply ("hang-up"), it is unknown
+    // who is at the address.
     if (purpose === "control" && reply?.nodeId !== this.#nodeId && failure.kind !== "hang-up")
       this.#options.missed?.(this.#nodeId, this.address, reply?.nodeId as NodeId | undefined);
     if (isGone) this.#options.gone?.(this.#nodeId, this.address);

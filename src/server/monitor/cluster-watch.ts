@@ -13,8 +13,9 @@ export class ClusterWatch {
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * The start time of each current outage, in monotonic ms, or Infinity once the warning about it was logged. The map key is
-   * the unreachable peer. For the outage "no leader is known", the object `#replica` serves as the key.
+   * When each current outage began, in monotonic ms. The value becomes Infinity once a warning about the outage was logged.
+   * There are two kinds of outage. For an unreachable peer, the map key is that peer. For a missing leader, the map key is
+   * `#replica`.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

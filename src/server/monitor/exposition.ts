@@ -97,7 +97,10 @@ function textOf(labels: Labels): string {
     .join(",");
 }
 
-/** Returns the quality value (`q`) of a media type in an HTTP `Accept` header, or 0 if it is absent. Ignores wildcards. */
+/**
+ * Returns the quality value (`q`) of the media type `wanted` in an HTTP `Accept` header, or 0 if the header does not list
+ * that type. Ignores wildcards.
+ */
 function qualityOf(accept: string, wanted: string): number {
   let best = 0;
   for (const range of accept.toLowerCase().split(",")) {

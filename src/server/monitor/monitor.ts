@@ -59,7 +59,7 @@ export class Monitor {
 
   /**
    * Updates the node's stall detector, and returns the node. Normally a timer updates the detector. But after the event loop
-   * was blocked, a health probe may run before that timer, and would miss the stall.
+   * was blocked, a health probe may run before that timer fires. Without this update, the probe would miss the stall.
    */
   #checkedNode(): Node | undefined {
     const node = this.#options.node();
@@ -77,8 +77,8 @@ export class Monitor {
     out.gauge("is_leader", "1 if this node is the leader.", Number(replica?.raft.isLeader === true));
     const isReady = this.checks("ready").every(({ isOk }) => isOk);
     out.gauge("ready", "1 if all checks of /readyz pass.", Number(isReady));
-    // Report the clock offset only if the cluster's wall clock is valid. It must have been set (`wallOffsetMs` is not 0),
-    // and it must be running. It runs only while there is a leader, which `isReady` implies.
+    // Report the clock offset only if the cluster's wall clock has been set (`wallOffsetMs` is not 0) and is running. That
+    // clock stops while there is no leader. If `isReady` is true, there is a leader.
     const hasTime = isReady && replica !== undefined && replica.machine.wallOffsetMs !== 0;
     const offset = hasTime ? (env.clock.wallMs() - replica.time.wallMs) / 1000 : undefined;
     out.gauge("clock_offset_seconds", "How far this machine's clock is ahead of the cluster's.", offset);

@@ -13,8 +13,8 @@ export function slowRequestLine(group: Readonly<RequestGroup>, nowMs: number, dr
   const { series, arrivedMs, count, remote } = group;
   let passedMs = 0;
   const stages = stagesOf(group, nowMs, driver).map(([name, endMs]) => {
-    // The printed times must add up to the total. But stages can overlap: a quorum may sync before the leader does. So each
-    // stage gets only the time that the earlier stages have not counted (they have counted `passedMs`).
+    // Stages can overlap: for example, a quorum may sync before the leader does. But the printed times must add up to the
+    // total. So count each stage only from `passedMs`, the time that the earlier stages have already covered.
     const ms = Math.max(0, Math.round(Math.min(endMs, nowMs) - arrivedMs) - passedMs);
     passedMs += ms;
     return `${name} ${ms}`;

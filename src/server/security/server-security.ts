@@ -192,8 +192,8 @@ export class ServerSecurity {
       const before = this.#problems.get(setting);
       const count = before?.text === error.message ? before.count + 1 : 1;
       this.#problems.set(setting, { text: error.message, count });
-      // One failure may only mean that the operator has replaced a certificate, but not yet its key. So a periodic reload
-      // logs an error only when it gets the same error for the second time in a row.
+      // A periodic reload logs an error only when it gets the same error for the second time in a row. A single failure may
+      // be harmless: the operator may have replaced a certificate, but not yet its key.
       if (isAsked || count === 2) this.#log("error", `${error.message}; ${setting} stays as it was`);
       return false;
     }

@@ -13,13 +13,16 @@ export const addressHashesMax = 16;
  * check. At most this many may wait; more are refused.
  */
 export const followingLoginsMax = 64;
-/** This many consecutive wrong passwords cause no delay, because people mistype. Further ones throttle the logins. */
+/**
+ * The number of consecutive wrong passwords that are allowed without a delay, because people make typing mistakes. After
+ * more wrong passwords, the next login must wait.
+ */
 export const freeFailures = 2;
 /** After too many wrong passwords, logins are blocked for this many ms. Each further wrong password doubles the time. */
 export const delayMsMin = 250;
 /**
- * The longest time for which logins are blocked after wrong passwords, in ms. It limits one IP address to about 3,000
- * guesses a day for each user and node.
+ * The longest time for which logins are blocked after wrong passwords, in ms. With this delay, one IP address can try about
+ * 3,000 passwords a day for each user on each node.
  */
 export const delayMsMax = 30_000;
 /** The count of failed logins for a user and IP address is reset after this many ms without a failure. */

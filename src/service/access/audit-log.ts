@@ -44,8 +44,8 @@ export class AuditLog {
   }
 
   /**
-   * Returns true if one more record of a refused or anonymous request may be written in this second. Call this once before
-   * each such record. The limit keeps clients from flooding the audit log.
+   * Rate-limits the audit records of refused or anonymous requests, so that clients cannot flood the audit log. Call this
+   * once before each such record. Returns true if the limit for the current second allows the record.
    */
   admitsAnother(): boolean {
     const hasRoom = ++this.#second.refusals <= auditedRefusalsMax;
@@ -66,8 +66,9 @@ export class AuditLog {
   }
 
   /**
-   * Returns callbacks for the state machine. They write each change of users or roles, and each denied command, to the audit
-   * log. They copy only selected fields, because a change may contain a password hash or a signing key.
+   * Returns callbacks through which the state machine writes to the audit log. They record each change of users or roles,
+   * and each denied command. They record only selected fields of a change, because it may contain a password hash or a
+   * signing key.
    */
   listenerFor(users: Users): UsersListener {
     return {

@@ -23,9 +23,9 @@ export class Gate {
   }
 
   /**
-   * Whether this node is a new server that still applies the entries from before it joined. Its users and roles are then
-   * outdated, and may show authentication as off although it is on. So this node must not return data until the leader has
-   * confirmed that the node is up to date.
+   * Whether this node is a new server that is still applying the log entries from before it joined. Until it has caught up,
+   * its users and roles are outdated, and it may wrongly see authentication as disabled. So it must not return data until
+   * the leader has confirmed that it is up to date.
    */
   get isJoining(): boolean {
     return this.#isJoining();
@@ -62,12 +62,13 @@ export class Gate {
   }
 
   /**
-   * Returns the fields that identify the sender of a command. They also state that the command has passed the check against
+   * Returns the fields that identify the sender of a command. The fields also mark the command as already checked against
    * the current permissions. So call this only right after `refusalOf` has permitted the command.
    */
   authorOf(login: Login | undefined): Author {
-    // An anonymous command is safe even if authentication is turned on before the command is applied. `nobody` carries
-    // version 0 of the permissions. The state machine then sees that this version is old, and checks the command again.
+    // Without a login, the author is `nobody`. This is safe even if authentication is turned on before the command is
+    // applied: `nobody` has `permissionRevision` 0, so the state machine sees that the permissions have changed, and checks
+    // the command again.
     if (login === undefined) return nobody;
     return {
       principal: login.principal,

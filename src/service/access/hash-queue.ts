@@ -15,7 +15,7 @@ export interface HashJob {
  * requests from a few addresses cannot block the logins from other addresses.
  */
 export class HashQueue {
-  /** The waiting jobs of each address. The address whose turn is next comes first. */
+  /** The waiting jobs of each client IP address. The first entry of the map is the address that is served next. */
   readonly #waiting = new Map<string, HashJob[]>();
   /** The number of waiting jobs. */
   #count = 0;

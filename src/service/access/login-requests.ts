@@ -107,5 +107,8 @@ export class LoginRequests {
   }
 }
 
-/** A pending login takes at most this many bytes. They count towards the memory use of its connection. */
+/**
+ * An upper bound for the memory that a pending login uses, in bytes. This amount is added to the memory use of the login's
+ * connection.
+ */
 const loginBytes = 4096;

@@ -53,8 +53,8 @@ export class Logins {
   /**
    * Checks a credential, and calls `done` once, now or later.
    *
-   * If no leader is reachable, the check uses this node's possibly stale copy of the users, so that status requests and
-   * stale reads still work. In that case:
+   * If no leader is reachable, the check uses this node's own list of users, which may be stale. This lets clients still log
+   * in for status requests and stale reads. In that case:
    * - A failed login is reported as retryable.
    * - An old password may be accepted. That login ends when this node applies the password change.
    */
@@ -105,8 +105,9 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // Accept a client that never logged in, but refuse one whose login has expired. To get this result, the check borrows
-      // the rules of two request types: `users-status` is always permitted, and `status` needs a valid login.
+      // Accept a client that never logged in, but refuse one whose login has expired. To do so, check the first kind of
+      // client as for a `users-status` request (always permitted), and a client with a login as for a `status` request
+      // (needs a valid login).
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

@@ -38,13 +38,14 @@ export class PasswordChecks {
   readonly #passwords: Passwords;
   readonly #queue = new HashQueue();
   /**
-   * The login attempts that wait while another password for the same IP address and user name is checked. If they ran in
-   * parallel, an attacker could send many guesses before the first failure slows the logins down.
+   * The login attempts that wait for a running password check, by IP address and user name. Attempts with the same address
+   * and name run one at a time. Otherwise an attacker could try many passwords in parallel, before the first failure starts
+   * to delay further attempts.
    */
   readonly #following = new Map<string, PasswordAttempt[]>();
   /**
-   * Counts failed logins, to delay further attempts. Unknown user names have their own table. Otherwise an attacker could
-   * fill the table with invented names, and so erase the counts of real users.
+   * Counts failed logins, to delay further attempts. Existing users and unknown names have separate tables. With one table,
+   * an attacker could fill it with invented names, and so erase the counts of existing users.
    */
   readonly #delays = { real: new LoginDelays(), invented: new LoginDelays() };
   /**
@@ -103,9 +104,9 @@ export class PasswordChecks {
           for (const each of later) this.check(each);
         }),
       drop: () => {
-        // The queue has no room, so the answer is "busy". Also delete the cached digest, to prevent password guessing. With
-        // the digest, the fast check above would accept the right password, and only wrong ones would get "busy". That
-        // answer does not count as a failed login, so an attacker could guess without any delay.
+        // The queue is full, so answer "busy". This answer does not count as a failed login, and causes no delay. So also
+        // delete the user's cached digest. Otherwise an attacker could guess passwords at full speed while the queue is
+        // full: a wrong guess would get "busy", and the right one would pass the digest check above.
         if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
         for (const each of [attempt, ...later]) each.done(busy);

@@ -57,13 +57,13 @@ export class ConfigurationChanges {
   }
 
   /**
-   * Completes a change of the members: proposes the final configuration when the joint configuration is committed (Raft
-   * paper, section 6). An earlier leader may have begun the change.
+   * Completes a membership change: once the joint configuration is committed, proposes the final configuration (Raft paper,
+   * section 6). This also completes a change that an earlier leader began.
    */
   leaveJoint(): void {
     const { raft, driver, members } = this.#options;
-    // During a leadership transfer, Raft would refuse the final configuration. The node that leads after the transfer
-    // proposes it.
+    // Raft refuses configuration changes during a leadership transfer, so skip the proposal then. Whichever node leads after
+    // the transfer will propose the final configuration.
     const mayChange = driver.isReady && raft.isSettled && !raft.isTransferring;
     if (mayChange && isJoint(members())) driver.changeConfiguration(encodeMembers(afterJoint(members())));
   }

@@ -16,8 +16,8 @@ export interface JoinsOptions extends MemberProgressOptions {
   readonly clusterId: string;
   readonly replies: Replies;
   /**
-   * Returns the highest feature level in the log, including unapplied entries. A joining server must support it. Valid only
-   * on the leader.
+   * Returns the highest feature level that the Raft log sets, including its unapplied entries. A joining server must support
+   * this level. The result is valid only on the leader.
    */
   readonly levelInLog: () => number;
   /**
@@ -75,9 +75,9 @@ export class Joins {
   /**
    * Returns why a join request is refused, or undefined if it is allowed.
    *
-   * A new server must not use the address or name of an active member. Such a server probably runs with a copy of that
-   * member's configuration file. A node that is already a member may move to another member's address, because the node ids
-   * still tell the two apart.
+   * A new server is refused if it has the address or name of an active member, because it probably runs with a copy of that
+   * member's configuration file. An existing member, however, may move to another member's address, because the two still
+   * have different node ids.
    */
   #whyNotLetIn(nodeId: NodeId, profile: Profile): Refusal | undefined {
     const { members, raft } = this.#options;
@@ -109,12 +109,13 @@ export class Joins {
 
   /**
    * Checks a server's request to change the address of `member`. Returns a refusal if the member is connected and has
-   * announced a different address, otherwise undefined. The asking server may run on a copy of the member's data folder, and
-   * must not take the place of the real member.
+   * announced a different address, otherwise undefined. The check keeps a server that runs on a copy of the member's data
+   * folder from replacing the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
-    // An active member may have no announced address: it is the leader itself, or it is reconnecting. Then use its address
-    // from the list of members.
+    // Find the member's current address. Normally the member has announced it when it connected. The leader itself and a
+    // member that is reconnecting have announced none, although they are active. For them, use the address in the list of
+    // members.
     const announced =
       this.#options.announcedAddress(member.nodeId) ?? (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);

@@ -7,8 +7,9 @@ export interface PendingRequest {
   readonly replyTo: ReplyTo;
   readonly deadlineMs: number;
   /**
-   * Checks whether the request can stop waiting. If not, returns false, and is called again later. Otherwise sends the
-   * reply and returns true. If the change has another step, it queues a new `PendingRequest` instead of replying.
+   * Tries to finish the request. Returns false if the request must keep waiting; `settle` is then called again later.
+   * Otherwise returns true, after it has sent the reply or queued a new `PendingRequest` for the next step of the membership
+   * change.
    */
   readonly settle: () => boolean;
   /**
@@ -38,7 +39,10 @@ export class PendingRequests {
     return this.#pending.length;
   }
 
-  /** Lets a request wait until it can be answered, which may be at once. If too many already wait, refuses it as busy. */
+  /**
+   * Answers a membership or leadership request at once if its outcome is known, and otherwise queues it. If the queue is
+   * full, refuses the request as busy.
+   */
   add(request: PendingRequest): void {
     if (request.settle()) return;
     if (this.#pending.length >= memberWaitersMax) this.#options.replies.refuseAsBusy(request.replyTo);

@@ -22,8 +22,8 @@ interface Table {
 }
 
 /**
- * Finds the watchers of a changed key. Watchers with the same key prefix share a `Bucket`. For each length that a watched
- * prefix has, a search hashes that many leading bytes of the key, and looks up the bucket by that hash.
+ * Finds the watchers of a changed key. Watchers with the same key prefix share a `Bucket`. A search does one hash lookup per
+ * prefix length in use. Example: if "a/" and "user/" are watched, it looks up the first 2 and the first 5 bytes of the key.
  *
  * The search may return false positives. So each watcher must still check that the key is in its range.
  */

@@ -12,9 +12,9 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * Aligns the pages (batches of events) of different watchers, so that they can share pages. Once a page is at least a
- * quarter full, it ends just before the next revision that is a multiple of this number. Example: two watchers start at the
- * revisions 5 and 20. If both first pages end at 127, they can share the next page.
+ * A page (batch of events) that is at least a quarter full ends just before the next revision that is a multiple of this
+ * number. This makes the pages of different watchers end at the same revisions, so that the watchers can share later pages.
+ * Example: two watchers start at revisions 5 and 20. If both first pages end at 127, both watchers need the same next page.
  */
 const alignedRevisions = 128;
 
@@ -67,9 +67,9 @@ export class EventPages {
   }
 
   /**
-   * Called just before the history up to `revision` is discarded. Watchers that are slightly behind still need its values,
-   * and would fail with ErrCompacted. So this method copies the values of recent events into the cache. It goes backwards
-   * from `revision`, and stops at a time or memory limit.
+   * Copies the values of recent events into the cache, just before the history up to `revision` is discarded. Without the
+   * copies, watchers that are slightly behind would fail with ErrCompacted. Works backwards from `revision`, and stops at a
+   * time or memory limit.
    */
   preserve(revision: number): void {
     const { events } = this.#recent;
@@ -119,7 +119,7 @@ export class EventPages {
 
   /**
    * Returns `event` with the key's new value, and with its old value if `withPrevious` is true. Reads the values from the
-   * store if necessary. Returns undefined if compaction has removed one of them. If `isRecent` is true, caches the values
+   * store if necessary. Returns undefined if compaction has removed one of them. `isRecent` says whether to cache the values
    * for other watchers.
    */
   #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {

@@ -5,8 +5,8 @@ import { objectBytes, recentBytesMax } from "./watch-limits.ts";
 import type { Bucket, KeptEvent } from "./watcher.ts";
 
 /**
- * Creates an event to keep in memory, with a copy of `key`. `bucketCount` groups of watchers will each hold a pointer to the
- * event. The count is used only to estimate the memory (`bytes`).
+ * Creates an event to keep in memory, with a copy of `key`. `bucketCount` is the number of watcher groups that will hold a
+ * pointer to the event. It is used only to estimate the event's memory use (`bytes`).
  */
 export function keptEvent(revision: number, kind: EventKind, key: Bytes, bucketCount: number): KeptEvent {
   const record = kind === "put" ? "unread" : undefined;

@@ -23,8 +23,9 @@ export class SharedPages {
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
-    // A page with `isNewest` holds only the events that existed when it was built, so it is usually small. Reuse it for at
-    // most `sharedMs`. A watcher that asks later is further behind, and would never catch up with such small pages.
+    // Do not reuse a page with `isNewest` that is older than `sharedMs`. Such a page is usually small, because it ends at
+    // the event that was the newest when the page was built. A watcher that asks for it this late has fallen behind, and
+    // would never catch up with such small pages.
     return kept.step.isNewest && nowMs - kept.atMs > sharedMs ? undefined : kept.step;
   }
 

@@ -23,24 +23,24 @@ export const objectBytes = 128;
  */
 export const stretchBytes = 256 * 1024;
 /**
- * The time limit, in ms, for copying old values to memory just before a compaction of the history discards them. Slow
- * watchers may still need these values. The limit is approximate.
+ * The approximate time limit, in ms, for saving old values before the history is compacted. The values are copied to memory,
+ * because slow watchers may still need them.
  */
 export const preserveMs = 10;
 /**
- * The interval between cleanups (`Watches.sweep`), in ms. A cleanup drops the cached events that are older than the previous
+ * The interval between cleanups (`Watches.sweep`), in ms. A cleanup drops the events that were cached before the previous
  * cleanup. So an event stays cached for one to two intervals.
  */
 export const sweepEveryMs = 1_000;
 /**
- * The server sends the current revision to idle watches once in this many `Watches.sweep` intervals. After a reconnect, a
- * client resumes its watch from the last revision that it was sent. Without these updates, that revision could be so old
+ * The server sends the current revision to idle watches every `sweepsPerProgress` × `sweepEveryMs` ms. After a reconnect, a
+ * client resumes its watch from the last revision that it received. Without these updates, that revision could be so old
  * that compaction has discarded it.
  */
 export const sweepsPerProgress = 5;
 /**
- * If at least `crowdMin` watchers share a key prefix, those that have caught up pause for up to `restMs` ms between pages
- * of events. Without this batching, every put would send a page to every watcher, and saturate the CPU.
+ * If at least `crowdMin` watchers watch the same key prefix, their events are batched: each up-to-date watcher waits up to
+ * `restMs` ms between two pages of events. Otherwise every put would send a page to every watcher, and saturate the CPU.
  */
 export const crowdMin = 32;
 export const restMs = 10;
@@ -50,8 +50,10 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * For how many ms other watchers may reuse a cached page that ends with the newest events. That is about enough time to send
- * the page to many watchers. The time is short because such a page is usually small, and a lagging watcher needs large pages
- * to catch up.
+ * How long, in ms, a cached page that ends with the newest events may be reused for other watchers. This is about enough
+ * time to send the page to many watchers.
+ *
+ * The time is short because such a page is usually small. A watcher that asks later is further behind, and would never catch
+ * up with such small pages.
  */
 export const sharedMs = 5;

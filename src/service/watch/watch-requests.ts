@@ -96,15 +96,15 @@ export class WatchRequests {
 }
 
 /**
- * Holds the watches of one connection, and sends their messages to the client. If several consecutive watches get the same
- * page (batch) of events, the page is sent once, with the ids of all these watches.
+ * Holds the watches of one connection, and sends their messages to the client. If consecutive messages for different watches
+ * carry the same page (batch of events), the page is sent only once, with the ids of all these watches.
  */
 class Notices {
   readonly connection: Connection<ConnectionInfo>;
   readonly watchers = new Map<number, Watcher>();
   /**
-   * `count` is the number of watch messages sent on this connection, and `requestCount` the number of watch requests
-   * received. The client compares both with its own counts to detect lost frames.
+   * The number of watch messages sent (`count`) and of watch requests received (`requestCount`) on this connection. The
+   * client compares both with its own counts to detect lost frames.
    */
   count = 0;
   requestCount = 0;
@@ -140,8 +140,8 @@ class Notices {
     this.#page = bytes;
     this.#ids.push(id);
     unwritten.add(this);
-    // Write a large page of events now, instead of at the end of this turn of the event loop. Copying it is slow, and only
-    // now does that time count against the watches' time budget (`watchTurnMs`).
+    // Write a large page of events now, because copying it is slow and should count against the time budget for watches
+    // (`watchTurnMs`). Smaller pages can wait for the end of this turn of the event loop, where that budget does not apply.
     if (bytes.length > 2 * eventPageBytes) this.writePage();
   }
 
@@ -151,8 +151,8 @@ class Notices {
     this.#page = undefined;
     this.#ids = [];
     // If the page of events does not fit into one frame, send an error instead. The watch then stays paused until the client
-    // closes it. Only `ids[0]` needs the error: watches never share so large a page, because `this.page()` writes it at
-    // once.
+    // closes it. `ids` has only one element here: `this.page()` writes such a large page at once, before a second watch can
+    // share it.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

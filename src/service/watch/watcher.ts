@@ -14,8 +14,8 @@ export interface WatchSink extends Asker {
    */
   page(page: EventPage): void;
   /**
-   * Answers the client's question which revision the watch has reached (`Watches.askProgress`). The service calls `page`
-   * right before this method, and `upTo` of that page is the revision to report.
+   * Tells the client which revision the watch has reached, in reply to a progress request (`Watches.askProgress`). The
+   * revision to report is `upTo` of the last page: the service calls `page` right before this method.
    */
   progress(): void;
   /** Called when the server refuses or ends the watch. No method of this object is called afterwards. */
@@ -40,7 +40,9 @@ export interface KeptEvent {
 export class Bucket {
   /** The id of this bucket. A bucket that is created later has a higher id. */
   readonly number: number;
-  /** The array `recent` is complete from this revision on. Older events must be read from the store. */
+  /**
+   * The array `recent` holds all of this bucket's events from this revision on. Older events must be read from the store.
+   */
   since: number;
   readonly recent: KeptEvent[] = [];
   /** The watchers that have seen all events of this bucket, and wait for a new event. */
@@ -58,8 +60,9 @@ export interface Position {
   /** The search for the watcher's next events starts at this revision. All earlier revisions are done. */
   readonly revision: number;
   /**
-   * How many events of `revision` the earlier pages (batches) have covered. It is 0 unless the revision spans several pages.
-   * It counts all events of the watcher's group (`Bucket`), even those that this watcher filters out.
+   * How many events of `revision` the earlier pages have already covered. This is 0 unless the events of that revision span
+   * several pages. The count includes all events of the watcher's group (`Bucket`), even those that this watcher filters
+   * out.
    */
   readonly passed: number;
 }
@@ -73,9 +76,7 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly bucket: Bucket;
   revision: number;
   passed = 0;
-  /**
-   * The last revision that the server has reported to the client as complete: all of this watch's events up to it were sent.
-   */
+  /** The server has told the client that all events of this watch up to this revision were sent. */
   toldUpTo = 0;
   /** Forces the next page to be sent even if it has no events, to report progress to the client. */
   isPageDue = false;
@@ -84,7 +85,7 @@ export class Watcher implements Linked<Watcher>, Position {
   isPaused = false;
   /** True once the server has sent the first, empty page, which tells the client that the watch is open. */
   hasBegun = false;
-  /** True if this watcher's last page (batch) of events reached the newest event at that time. */
+  /** True if this watcher's last page (batch of events) left no newer event waiting when the page was built. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

@@ -79,7 +79,10 @@ export class Watches implements HistoryListener {
   #sweep = { number: 0, atMs: 0, revision: 0 };
   /** True if old revisions were discarded since the last `sweep`. The next `sweep` then runs even if it is not due. */
   #wasCompacted = false;
-  /** The version of the permissions at the last check of all watches. When the version changes, they are checked again. */
+  /**
+   * The value of `gate.revision` when the permissions of all watches were last checked. A different value means that the
+   * permissions have changed, so the watches must be checked again.
+   */
   #checkedRevision = 0;
 
   constructor(options: WatchesOptions) {
@@ -188,8 +191,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Called when the client asks which revision its watch has reached. Every page of events includes that revision, so this
-   * method makes the watcher send its next page even if it has no events. After that page, `sink.progress()` is called.
+   * Called when the client asks which revision its watch has reached. Makes the watcher send its next page of events even if
+   * that page is empty, because every page includes this revision. After that page is sent, `sink.progress()` is called.
    */
   askProgress(watcher: Watcher): void {
     watcher.isProgressAsked = true;
@@ -290,8 +293,8 @@ export class Watches implements HistoryListener {
     try {
       this.#pages.preserve(revision);
     } catch (error) {
-      // `preserve` tried to cache old values for slow watchers, but could not read the store. The compaction must still go
-      // on. A watcher that needs one of these values later fails with ErrCompacted.
+      // Ignore a failure to read the store, because the compaction must go on. `preserve` only caches old values for slow
+      // watchers. A watcher that later needs one of the missing values fails with ErrCompacted.
       if (!(error instanceof KvraftError)) throw error;
     }
   }
@@ -304,7 +307,7 @@ export class Watches implements HistoryListener {
     });
   }
 
-  // ---- the queues ----
+  // ---- The queues of watchers that wait to be sent events ----
 
   get #hasWork(): boolean {
     return (this.#ready.first ?? this.#catchingUp.first ?? this.#behind.first) !== undefined;
@@ -322,8 +325,9 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Resumes all watchers in `#resting` at the same time, so that they can share one page of events. If many watchers share a
-   * key prefix, they wait in `#resting` for up to `restMs`, so that their next page holds more events.
+   * Ends the pause of all watchers in `#resting`. When many watchers share a key prefix, they pause there for up to
+   * `restMs`, so that their next page (batch of events) is larger. They all resume at the same time, so that they can share
+   * that page.
    */
   readonly #endRest = (): void => {
     this.#rest = undefined;
@@ -344,8 +348,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Sends a watcher its next page of events. The watcher must wait in a queue instead if its connection has too much unsent
-   * output, or if the events must first be read from the store.
+   * Sends a watcher its next page of events. If that is not possible now, puts the watcher into a waiting queue. This
+   * happens when its connection has too much unsent output, or when the events must first be read from the store.
    */
   #serve(watcher: Watcher): void {
     const { bucket, sink } = watcher;
@@ -365,8 +369,8 @@ export class Watches implements HistoryListener {
   #send(watcher: Watcher, step: Step | undefined): void {
     if (step === undefined) return this.#end(watcher, this.#compacted(watcher.revision));
     const { page } = step;
-    // The events of one revision can span several pages. The client holds them back until a page says that the revision is
-    // complete. `completes` is true for that page, which must be sent even if it has no events.
+    // The events of one revision can span several pages. The client buffers these events until a page says that the revision
+    // is complete. `completes` is true for that page, so it must be sent even if it has no events.
     const completes = watcher.passed > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
     watcher.passed = step.passed;
@@ -383,8 +387,8 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Reads from the store the next events that the watcher `first` needs, because they are no longer in memory. Each lagging
-   * watcher that needs these events then moves from the queue `#behind` to the queue `#catchingUp`.
+   * Loads from the store the next events for the lagging watcher `first`. These events are too old to be still in memory.
+   * Then moves every watcher that needs these events from the queue `#behind` to the queue `#catchingUp`.
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
@@ -434,7 +438,10 @@ export class Watches implements HistoryListener {
     return { status: "ErrCompacted", text, oldestRevision };
   }
 
-  /** If the store cannot read a watch's events (KvraftError), ends only that watch, not the node. Rethrows other errors. */
+  /**
+   * Handles an error from reading a watch's events. A KvraftError ends only that watch, and the node keeps running. Any
+   * other error is rethrown.
+   */
   #endUnreadable(watcher: Watcher, error: unknown): void {
     if (!(error instanceof KvraftError)) throw error;
     this.#end(watcher, { status: "ErrLevelDB", text: error.message });

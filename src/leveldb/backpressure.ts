@@ -1,0 +1,22 @@
+/** The rules that slow down writes when the worker thread falls behind with flushes or merges. */
+
+/** At most this many sealed (immutable) memtables may wait for the worker thread to flush them. */
+export const sealedMax = 2;
+/** With `autoFlush`, the store checks whether to pause the writer each time this many bytes have been written. */
+export const pauseEveryBytes = 256 * 1024;
+export const pauseMsMax = 4;
+/**
+ * A memtable's target size is the total size of the table files divided by this number. So a larger store uses larger
+ * memtables.
+ */
+export const filesPerMemtable = 64;
+
+/**
+ * Returns the backpressure, from 0 (write at full speed) to 1 (stop writing). `memtables` is the size of the unflushed
+ * data, in full memtables. The pressure rises from 2 to 3 memtables, and from 3 to 6 times `runsMax` runs.
+ */
+export function pressureOf(memtables: number, runCount: number, runsMax: number): number {
+  const memory = (memtables - (1 + sealedMax / 2)) / (sealedMax / 2);
+  const runs = (runCount - 3 * runsMax) / (3 * runsMax);
+  return Math.min(1, Math.max(0, memory, runs));
+}

@@ -1,0 +1,83 @@
+import type { NodeId } from "../../raft/types.ts";
+import type { AdmissionOptions } from "./admission-options.ts";
+import type { Remembered } from "./boot-rules.ts";
+import { type NodeProcesses, noProcesses } from "./node-processes.ts";
+
+/**
+ * Members ask each other what they remember of a restarted peer, because one may know more than another. This class sends
+ * these questions, notes which answers are missing, and gives this node's own answer. `Admission` acts on the answers.
+ */
+export class MemberQuestions {
+  readonly #options: AdmissionOptions;
+  readonly #nodes: ReadonlyMap<NodeId, NodeProcesses>;
+
+  constructor(options: AdmissionOptions, nodes: ReadonlyMap<NodeId, NodeProcesses>) {
+    this.#options = options;
+    this.#nodes = nodes;
+  }
+
+  /**
+   * Returns the last known process start, term and log index of a peer. They are used to detect whether the peer has lost
+   * data.
+   */
+  remembered(nodeId: NodeId): Remembered {
+    const known = this.#options.memory.of(nodeId);
+    return {
+      admitted: known?.boot,
+      replicated: this.#options.replicated(nodeId),
+      term: known?.term ?? 0,
+      index: known?.index ?? 0,
+    };
+  }
+
+  /**
+   * Like `remembered`, but if the saving of the peer's newest boot (process start) can still be undone, the result has the
+   * previously saved boot instead. An undo is possible until this node accepts the first Raft message from the new process.
+   */
+  rememberedBefore(nodeId: NodeId): Remembered {
+    const node = this.#nodes.get(nodeId);
+    const undo = node?.applicant?.undo ?? (node?.admitted && node.undo);
+    return { ...this.remembered(nodeId), ...(undo && { admitted: undo.savedBefore }) };
+  }
+
+  /**
+   * Asks `member` for the last process start, term and log index that it remembers of the node `about`. This node uses the
+   * answer to check the data folder of `about`. Returns false if the request cannot be sent.
+   */
+  ask(member: NodeId, about: NodeId): boolean {
+    const { send, mayAskRelease } = this.#options;
+    const boot = this.#nodes.get(member)?.admitted?.boot;
+    const { unanswered, applicant, admitted, releasedBy } = this.#nodes.get(about) ?? noProcesses();
+    if (this.#options.isMember(member)) unanswered.set(member, this.answerDueMs);
+    else unanswered.delete(member);
+    if (boot === undefined) return false;
+    if (admitted !== undefined && !releasedBy.has(member) && mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: admitted.boot.id });
+    if (applicant?.phase !== "members" || !mayAskRelease(member, boot.id))
+      return send(member, boot.id, { kind: "ask-member", nodeId: about });
+    applicant.askedToRelease.add(member);
+    return send(member, boot.id, { kind: "ask-release", nodeId: about, bootId: applicant.start.boot.id });
+  }
+
+  /**
+   * Asks again what the members remember about the peer `nodeId`, but only those members that have not answered yet. The
+   * peer has already passed its check. But a member that was unreachable during the check may know that the peer has lost
+   * data.
+   */
+  askAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
+    const { clock, isConnected } = this.#options;
+    if (admitted === undefined || unanswered.size === 0 || !isConnected(nodeId, admitted.boot.id)) return;
+    for (const [member, dueMs] of unanswered) if (clock.monotonicMs() >= dueMs) this.ask(member, nodeId);
+  }
+
+  /** Whether the check of the peer `about` has sent `ask-release` to `member`, and is still in the phase `members`. */
+  awaitsRelease(about: NodeId, member: NodeId): boolean {
+    const applicant = this.#nodes.get(about)?.applicant;
+    return applicant?.phase === "members" && applicant.askedToRelease.has(member);
+  }
+
+  /** The deadline for the answer to a request that is sent now. */
+  get answerDueMs(): number {
+    return this.#options.clock.monotonicMs() + this.#options.silenceMs;
+  }
+}
