@@ -10,8 +10,8 @@ export class Outbox {
   }
 
   /**
-   * Holds `message` back until the log write `writeId` is durable. If several acknowledgements of entries in a row wait for
-   * the same write, only the newest one is kept.
+   * Holds `message` back until the log write `writeId` is durable. `message` replaces the last held message if both wait
+   * for the same write, and `message` makes the other one redundant (see `supersedes`).
    */
   hold(writeId: number, message: Message): void {
     const last = this.#held.at(-1);

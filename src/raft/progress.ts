@@ -39,8 +39,8 @@ export class Progress {
   sentCommit: Index = 0;
   /**
    * Whether the leader includes this follower in the next round of extra heartbeats that confirm reads (ReadIndex). To save
-   * messages, a round goes only to the followers that formed the quorum in the previous round. Each periodic heartbeat sets
-   * the flag to true for all followers again.
+   * messages, only the followers that formed the quorum in the previous round have this flag. Each periodic heartbeat sets
+   * the flag for all followers again.
    */
   isAskedForReads = true;
   /** The unacknowledged AppendEntries messages, oldest first: each one's last entry index and its bytes of entry data. */

@@ -102,7 +102,7 @@ export class Raft {
     this.#stalls.reportStore(isHeldUp);
   }
 
-  /** Call after this process was paused for `ticks` ticks. A leader steps down if the pause allowed for an election. */
+  /** Call after the process was suspended for `ticks` ticks. A leader steps down if a new one may have been elected. */
   overslept(ticks: number): void {
     const voterCount = voters(this.configuration).length;
     if (this.#role === "leader" && ticks >= this.#options.electionTicksMin && voterCount > 1)
@@ -566,7 +566,7 @@ export class Raft {
     this.#leadership?.reconfigure();
   }
 
-  /** Call after the commit index may have moved. If the leader's own removal is now committed, it steps down (paper 6). */
+  /** Call when the commit index may have moved. A leader steps down once its removal as a voter is committed (paper 6). */
   #noticeCommit(): void {
     if (!this.#configurations.commitTo(this.#log.commit)) return;
     const isOver = this.#configurations.isSettled && !isVoter(this.configuration, this.#options.id);

@@ -115,10 +115,7 @@ export class ClusterTime {
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
-  /**
-   * The timestamp of the last command that this leader proposed, or 0 if there is none. In ms on the cluster's lease clock
-   * (the clock by which leases expire).
-   */
+  /** The timestamp of the last command that this leader proposed, in ms on the lease clock. 0 if there is none. */
   #stampedMs = 0;
   /** The voters that have replied to this node in the term `#heardTerm`. */
   readonly #voters = new Map<NodeId, Voter>();
@@ -253,8 +250,7 @@ export class ClusterTime {
   /**
    * Called several times a second. Acts only on a leader.
    *
-   * Records whether the leader is still applying entries. If the leader is stuck, the lease clock (the clock by which leases
-   * expire) pauses.
+   * Records whether the leader is still applying entries. If the leader is stuck, the lease clock pauses.
    *
    * Also proposes a `clock` command, which puts the current time into the Raft log, in these cases:
    *
@@ -281,9 +277,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the lease time to send in the next heartbeat, in ms. Lease time is the cluster's own clock, by which leases
-   * expire. While a new leader is not yet ready for requests, clients cannot renew their leases. So the clock is stopped
-   * during that time, and this method returns its last known value.
+   * Returns the lease time for the next heartbeat, in ms. A new leader repeats the last known time until it serves requests,
+   * because clients cannot renew their leases before that.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;
@@ -304,8 +299,8 @@ export class ClusterTime {
   }
 
   /**
-   * Updates the cluster's lease clock (the clock by which leases expire). `nowMs` is the current monotonic time. Only a
-   * leader that serves requests advances the lease clock. A new leader continues from the last lease time that it knows.
+   * Updates the cluster's lease clock. `nowMs` is the current monotonic time. Only a leader that serves requests advances
+   * the lease clock. A new leader continues from the last lease time that it knows.
    */
   #follow(nowMs: number): void {
     const { raft, isReady } = this.#options;
@@ -375,9 +370,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the median, over all voters, of the voter's wall clock minus the cluster's lease clock, in ms. (The lease clock
-   * is the clock by which leases expire.) Until a quorum has reported its wall clocks, returns the current offset,
-   * `#offsetMs`.
+   * Returns the median, over all voters, of the voter's wall clock minus the cluster's lease clock, in ms. Until a quorum
+   * has reported its wall clocks, returns the current offset, `#offsetMs`.
    */
   #median(nowMs: number): number {
     const { configuration } = this.#options.raft;

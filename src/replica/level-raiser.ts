@@ -75,10 +75,7 @@ export class ClusterLevel {
     return { status: obstacle?.isLasting ? "ErrLevel" : "ErrBusy", text };
   }
 
-  /**
-   * Find the members that do not support the feature level `level`. If a member is not connected, use the highest supported
-   * level from its entry in the member list.
-   */
+  /** Returns why the cluster's feature level cannot be raised to `level` now, or undefined if it can. */
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();

@@ -122,7 +122,7 @@ export interface ReplicaOptions {
  * One member of a formed cluster. Requests of clients are not handled here. The constructor creates the parts, which work
  * together like this:
  *
- *     peers, listener --messages--> Replica.message --> boots (is the sender's process accepted?) --> driver --> raft
+ *     peers, listener --messages--> Replica.message --> boots (is the sender's process admitted?) --> driver --> raft
  *     driver --> log (writes), machine and store (committed entries), peers (messages), services (results and reads)
  *     snapshotFetch --> store (another node's snapshot) --> driver and machine, which continue from that snapshot
  */
@@ -156,7 +156,7 @@ export class Replica {
     const { env, config, identity, folder } = options;
     this.#options = options;
     this.identity = identity;
-    // Open the store before the Raft log. Opening the log writes to disk, and opening the store prepares for that:
+    // Open the store before the Raft log. Opening the log writes to disk, and two things must happen before that:
     // - The store takes its own lock. No other process can then write here, even if the data folder's lock file was deleted.
     // - The store deletes its leftover files. On a full disk, that makes room for the log.
     this.store = LevelDB.open(env, folder.storeFolder, {

@@ -145,8 +145,8 @@ export class BootMemory {
   }
 
   /**
-   * The serial number of a write to the Raft log that is known to be synced, or 0 if none is known. If the log on disk ends
-   * before this write, the log was replaced by an older copy or has lost files.
+   * The number of a batch (one write to the Raft log) that is known to be synced, or 0 if none is known. If the log on disk
+   * ends before this batch, the log was rolled back or has lost files.
    */
   get logBatch(): number {
     return this.#logBatch;
@@ -195,8 +195,7 @@ export class BootMemory {
 
   /**
    * Records that a peer has stored the committed log entries up to `index`. If the peer later restarts without these
-   * entries, this node knows that the peer's data folder was replaced by an older copy. The next `flush` saves the index to
-   * disk.
+   * entries, this node knows that the peer's data folder was rolled back. The next `flush` saves the index to disk.
    */
   noteIndex(nodeId: NodeId, index: number): void {
     const known = this.#nodes.get(nodeId);

@@ -205,8 +205,8 @@ export class MemberBoots {
     const { memory } = this.#options.folder;
     const { from, term } = message;
     // For a pre-vote request, call `isAdmitted` and not `counts`. Both check that this node has accepted the sender's
-    // process, but after `counts` the acceptance can no longer be undone. A pre-vote must not have that effect: it changes
-    // no Raft state, and a process that waits to be accepted sends pre-votes all the time.
+    // process, but after `counts` this node can no longer undo its record of that boot. A pre-vote must not have that
+    // effect: nothing relies on it, and a process that waits to be accepted sends pre-votes all the time.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "heartbeat") {

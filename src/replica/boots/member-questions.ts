@@ -31,8 +31,8 @@ export class MemberQuestions {
   }
 
   /**
-   * Like `remembered`, but if the saving of the peer's newest boot (process start) can still be undone, the result has the
-   * previously saved boot instead. An undo is possible until this node accepts the first Raft message from the new process.
+   * Like `remembered`, but returns the previously saved boot while this node can still undo its record of the newest boot.
+   * It can do so until it accepts a Raft message from the new process, other than a pre-vote request.
    */
   rememberedBefore(nodeId: NodeId): Remembered {
     const node = this.#nodes.get(nodeId);

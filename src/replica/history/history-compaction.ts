@@ -43,8 +43,8 @@ const heldLeasts = 10;
  */
 const heldBytesFactor = 2;
 /**
- * How long a new leader keeps all old revisions, as a fraction of `History.leastMs` (one minute): 30 s. Until the clients
- * have reconnected, the leader cannot know which revisions they are still reading.
+ * How long a new leader treats all revisions as in use, as a fraction of `History.leastMs` (one minute): 30 s. Until the
+ * clients have reconnected, the leader cannot know which revisions they are still reading.
  */
 const newLeaderLeasts = 0.5;
 

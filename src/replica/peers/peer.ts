@@ -187,8 +187,8 @@ export class Peer {
 
   call(method: number, write: (body: ByteWriter) => void, timeoutMs: number): Promise<CallResult> {
     if (this.#mayUse("bulk")) return this.#ends.bulk.call(method, write, timeoutMs);
-    // No handshake has confirmed the peer's node id on this connection. Fail the request instead of queueing it, because the
-    // next connection to this address may reach a different node.
+    // There is no connection to an admitted process of the peer. Fail the request instead of queueing it, because the next
+    // connection to this address may reach a different node.
     const text = `Cannot call ${this.#name}: node ${this.#nodeId} is not connected`;
     return Promise.resolve(notConnected(text));
   }
