@@ -60,7 +60,7 @@ export const membersPatienceMs = 2000;
 export const snapshotTriesMin = 3;
 /**
  * The target size of one page of results in a range scan, in bytes. A scan keeps at most two pages in memory: the page that
- * the application is reading, and the next one.
+ * the program is reading, and the next one.
  */
 export const pageBytes = 256 * 1024;
 /**

@@ -204,7 +204,7 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
 
   /**
    * Waits until all earlier reads have ended, and then calls `send`, which does the write. Copy keys and values before you
-   * call this method, because the application may change its buffers during the wait.
+   * call this method, because the program may change its buffers during the wait.
    */
   async #write(send: () => Promise<unknown>): Promise<void> {
     await this.#order.write(send).catch(throwForLevel);

@@ -85,8 +85,8 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // Find out whether the list says anything about the member's activity. A missing `active` field means false if the leader
-  // made the list, and unknown if another node made it. Only the leader sends `match`, so `match` shows who made the list.
+  // A missing `active` field means false if the leader made the list, and unknown if another member made it. Only the
+  // leader's list has `match`.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

@@ -233,8 +233,8 @@ export class LeaderSearch {
 
   /**
    * Implements the client option `failFast`. Call it after `failed`. If the option is set and the port of every server was
-   * found closed, returns an error text, and the request must give up. It then also forgets the failures, so that the next
-   * request tries all servers again. Otherwise returns undefined.
+   * found closed, returns an error text, and the request must give up. This method then also forgets the failures, so that
+   * the next request tries all servers again. Otherwise returns undefined.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -248,7 +248,7 @@ export class LeaderSearch {
   /**
    * Tries to go back to sending requests directly to `leader`, instead of through a member that forwards them. Called after
    * each forwarded answer. If the connection to `leader` is ready, switches to it now. Otherwise tries to connect to
-   * `leader`, but only on one in every `detourAnswersPerDial` calls.
+   * `leader`, but only once per `detourAnswersPerDial` answers.
    */
   #tryLeader(leader: ClientEnd): void {
     const place = this.#ends.indexOf(leader);

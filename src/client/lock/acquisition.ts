@@ -16,7 +16,7 @@ import { release } from "./release.ts";
 import type { SpareKeys } from "./spare-keys.ts";
 
 export interface LockOptions extends CallOptions {
-  /** If the holder dies or cannot reach the cluster, the lock is released after this many ms. Default: 10,000. */
+  /** If the holder dies or cannot reach the cluster, the lock expires after this many ms. Default: 10,000. */
   readonly ttlMs?: number | undefined;
   /**
    * How long to wait for the lock to become free, in ms. With 0, the call fails at once if the lock is taken. Default:
@@ -104,8 +104,8 @@ export class Acquisition {
    * Adds this client to the lock's queue: one transaction creates a lease and this client's key. If `isAlone` in the result
    * is true, the queue was empty before.
    *
-   * The transaction could also return the other waiters' keys, but that would be unreliable. The servers answer a retried
-   * write with its saved result, and they save only small results. So a long list of keys could be missing after a retry.
+   * The transaction does not read the other waiters' keys. The servers answer a retried write with its saved result, and
+   * they save only small results. So a long list of keys could be missing after a retry.
    */
   async #join(value: Bytes, options: CallOptions): Promise<Place & { readonly isAlone: boolean }> {
     const { ttlMs = defaultLockTtlMs } = this.#options;

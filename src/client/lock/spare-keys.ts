@@ -3,7 +3,7 @@ import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
  * A client uses a new key in a lock's queue for its first `newKeysMax` acquisitions of that lock. After that, it reuses its
- * old keys. Each new key later remains as a deleted key, and every read of the queue must scan past all of those.
+ * old keys. Deleted keys stay in the servers' history, and each read of the queue must scan past them.
  */
 const newKeysMax = 8;
 /**

@@ -152,8 +152,8 @@ export class RangeReads {
 }
 
 /**
- * The error texts with which servers that are too old refuse a range read. Version 0.2 sends the first text for any range
- * read. Version 0.3 sends the second text for a read that lists leases.
+ * These error texts show that a server is too old for a range read. Version 0.2 sends the first text for any range read.
+ * Version 0.3 sends the second text for a read that lists leases.
  */
 const oldRefusals = [`method ${method.range} is no request`, "a range is read in an unknown way"];
 

@@ -5,10 +5,7 @@ import { type ByteReader, DecodeError } from "../../lib/codec.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { readKept } from "../writes/kept-value.ts";
 
-/**
- * A key with its value and metadata. It is safe to keep a record for long: it does not prevent a much larger network buffer
- * from being garbage-collected.
- */
+/** A key with its value and metadata. A record does not keep a much larger receive buffer in memory. */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */

@@ -6,8 +6,8 @@ import type { User } from "./user-list.ts";
 
 /**
  * Implements `client.users`, which manages the cluster's users. While authentication is enabled, the caller needs the role
- * `admin`. A change is applied at most once. If no answer comes in time, the call rejects with a KVError whose `outcome` may
- * be `unknown`, as `put` does. An invalid change, such as adding an existing user or removing the last administrator,
+ * `admin`. A change is applied at most once, and can fail in the same ways as `put`. For example, after a timeout the
+ * error's `outcome` may be `unknown`. An invalid change, such as adding an existing user or removing the last administrator,
  * rejects with `ErrUsers`.
  */
 export class Users {

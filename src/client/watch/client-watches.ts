@@ -43,7 +43,7 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
    */
   readonly #unplaced = new Map<number, OpenWatch[]>();
   /**
-   * The watches that have told the application, through its `onDelay` callback, that a server failure is delaying them. When
+   * The watches that have told the program, through its `onDelay` callback, that a server failure is delaying them. When
    * a server works again, each of them calls `onDelay(undefined)` to report that the delay is over.
    */
   readonly #delayed = new Set<OpenWatch>();

@@ -134,7 +134,7 @@ export class OpenWatch implements Watch, AsyncIterator<WatchUpdate, undefined> {
     }
     if (this.#part.length > 0 && this.#part[0]!.revision <= upTo) this.#completePart();
     // The server has sent all events up to the revision `upTo`. That counts as progress only if the watch had not reached
-    // `upTo` before. It may have: after a reconnect, the new server can be behind the old one.
+    // `upTo` before. After a reconnect, the new server may be behind the old one.
     const isFurther = upTo > Math.max(this.#upTo, this.from - 1, this.#updates.at(-1)?.revision ?? 0);
     this.#upTo = Math.max(this.#upTo, upTo);
     if (updates.length > 0) this.#state = "paused";

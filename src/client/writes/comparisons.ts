@@ -42,7 +42,7 @@ export const compare = {
   createdOf: numberOf("created"),
   /** Compares the revision at which the key was last changed. */
   modifiedOf: numberOf("modified"),
-  /** Starts a condition on the number of writes to the key since it was created. */
+  /** Compares the number of writes to the key since it was created. */
   countOf: numberOf("count"),
   /** Compares the id of the key's lease: 16 hexadecimal digits, or 0 for a key without a lease. */
   leaseOf(keys: GivenBytes | GivenRange): Comparable<string | 0> {

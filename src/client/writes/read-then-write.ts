@@ -149,8 +149,8 @@ export class ReadThenWrite {
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
     // The transaction has no `else` branch on purpose. Such a branch could return the key's new value after a conflict, but
-    // that would make the result large. The servers keep only small results to answer retries. So after a lost reply, a
-    // retry could not find out whether the write happened.
+    // the value may be large. The servers save only small results for retries. After a lost reply, a retry might then not
+    // find out whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,

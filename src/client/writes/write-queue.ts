@@ -188,7 +188,7 @@ export class WriteQueue {
    * passed since the report.
    *
    * The sources of the reported time, in order of preference: the leader's `ErrSessionEnded` reply, the handshake of the
-   * connection `end`, and the report that the previous call used.
+   * connection `end`, and the report that this method used last.
    */
   #bornMs(end: ClientEnd): number {
     const leaderTime = this.#leaderTime;
