@@ -61,14 +61,12 @@ export class BackupReader {
   }
 
   /**
-   * Merge the clients' keys (`users`) with the internal rows, in store order. In the store, every client key begins with
-   * `userByte`. So yield all client keys just before the first internal row whose first byte is higher, or else at the end.
-   * Only the first `yield* users` yields anything, because it exhausts that generator.
+   * Yields all rows of the backup in store order: the clients' keys, and the internal rows (leases, expiry times, accounts).
+   * Throws CORRUPTION for a row that has an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // Yield all rows in key order, by inserting the clients' rows (`users`) among the internal rows. All clients' keys begin
-    // with `userByte`, so they go before the first internal row whose first byte is higher. `yield* users` may run many
-    // times, but only the first time yields rows, because the generator is then exhausted.
+    // In the store, the clients' keys (`users`) all begin with `userByte`. So they go before the first internal row with a
+    // higher first byte. The first `yield* users` yields all of these keys. Later ones yield nothing.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

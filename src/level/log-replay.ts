@@ -71,8 +71,8 @@ export function readCheckedLog(
 }
 
 /**
- * Replays the write-ahead log into a newly opened store. Copies the replayed writes that are not flushed yet to a new log,
- * and then deletes the old log files. Returns the new log.
+ * Replays the write-ahead log into a newly opened store. Flushes the replayed writes or copies them to a new log, and then
+ * deletes the old log files. Returns the new log.
  */
 export function recover(env: EmbeddedEnv, folder: string, store: Store, checked: CheckedLog): WriteAheadLog {
   const { files } = checked;

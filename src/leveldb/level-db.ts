@@ -134,10 +134,7 @@ export class LevelDB {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /**
-   * The index and term of the last Raft log entry included in the most recently installed snapshot (a copy of another store,
-   * see `beginInstall`). {0, 0} if no snapshot was ever installed.
-   */
+  /** The last Raft log entry of the state that `beginInstall` last installed; {0, 0} if no state was installed. */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
@@ -221,8 +218,8 @@ export class LevelDB {
   }
 
   /**
-   * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. The last version returned
-   * is the one that was current at `historyFloor`, the oldest readable sequence number. A key outside the `versioned` range
+   * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. Goes back no further than
+   * the version that was current at `historyFloor`, the oldest readable sequence number. A key outside the `versioned` range
    * has only one version.
    * The caller must read the result in a loop, or close it. Throws as `get` does.
    */

@@ -111,8 +111,8 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last Raft log entry that the most recently installed snapshot includes; {0, 0} if no snapshot was installed. The
-   * Raft log need not contain the entries up to this one.
+   * The last Raft log entry of the state that was last installed from another store; {0, 0} if none was installed. The Raft
+   * log need not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */

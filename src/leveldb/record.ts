@@ -298,7 +298,7 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 
 /**
  * Combines two sets of metadata of the same key, one from a newer and one from an older memtable or run. The metadata is
- * `created`, the sequence number that created the key, and `count`, the number of puts since then.
+ * `created`, the sequence number that created the key, and `count`, the number of versions since then.
  *
  * - If `newer` already counts all puts (`isComplete`), returns `newer`.
  * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.

@@ -14,8 +14,8 @@ export interface VersionedRange {
 }
 
 /**
- * Selects the rows that merges drop: those whose key begins with the byte `prefix`, once they are older than the oldest
- * readable sequence number.
+ * Selects the temporary rows: those whose key begins with the byte `prefix`. Merges drop such a row once it is older than
+ * the oldest readable sequence number.
  */
 export interface DroppedRows {
   readonly prefix: number;

@@ -40,8 +40,8 @@ type Done = (error?: Error) => void;
 interface Save extends SavedState {
   readonly done: Done;
   /**
-   * The batches of this call that are already synced. `place` is a batch's position on disk. The batch's last entry is
-   * `entries[entriesEnd - 1]`.
+   * The batches of this call that are already synced. `place` is a batch's position on disk. The batch ends just before
+   * `entries[entriesEnd]`.
    */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */

@@ -52,7 +52,7 @@ export interface TornWrite {
   readonly path: string;
   readonly offset: number;
   readonly bytes: number;
-  /** The serial number of the batch (one write to the log) that the crash interrupted. */
+  /** The number of the batch (one write to the log) that was interrupted. */
   readonly batch: number;
 }
 

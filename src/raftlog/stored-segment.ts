@@ -3,8 +3,8 @@ import type { Index } from "../raft/types.ts";
 import { type SegmentHeader, segmentHeaderBytes } from "./segment.ts";
 
 /**
- * A segment has a sparse in-memory index, with one file offset for about every this many bytes. To find an entry, a read
- * scans at most this many bytes plus one batch.
+ * A segment has a sparse index in memory. The file offsets in that index are about this many bytes apart. To find an entry,
+ * a read scans at most this many bytes plus one batch.
  */
 const markSpacingBytes = 128 * 1024;
 

@@ -12,9 +12,9 @@ const rowsPerLook = 128;
 /** Length of one slice of work, in ms. The worker reads new messages between slices. */
 const sliceMs = 4;
 /**
- * When a snapshot is installed, later table files get larger, which keeps the number of files low. Each file may grow to
- * 1/32 of the total size of the earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8
- * MiB, 3 GB take about 110 files.
+ * In a large install, later table files get larger. This keeps the number of files low. Each file may grow to 1/32 of the
+ * total size of the earlier files, or to `tableBytesMax` if that is more. Example: with a `tableBytesMax` of 8 MiB, 3 GB
+ * take about 110 files.
  */
 const filePartOfAll = 32;
 
@@ -42,9 +42,8 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number of a received version that overwrites an older received version of the same key. Used to
-   * validate the data: the install fails unless this number is above the new state's `historyFloor` (the oldest readable
-   * sequence number). At or below the floor, no read could ever see the older version, so it should not have been sent.
+   * The lowest sequence number at which one received version overwrites another. The install fails unless this number is
+   * above the new state's `historyFloor`. Otherwise the sender has sent an old version that no read can see.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

@@ -108,8 +108,8 @@ export class RowChunk implements RowSource {
   }
 
   /**
-   * Checks that the current row is in the right order after the previous row, and throws DecodeError if not. The parameters
-   * describe the previous row: its key is at [start, end) of `other`.
+   * Throws DecodeError unless the current row may follow the previous row. The parameters describe the previous row: its key
+   * is at [start, end) of `other`.
    */
   #follow(other: Bytes, start: number, end: number, sequence: number, isTombstone: boolean): void {
     const order = this.#compareKey(other, start, end);

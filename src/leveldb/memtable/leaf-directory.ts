@@ -9,7 +9,7 @@ export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 
 /**
- * Speeds up the binary search over the leaves of a memtable's index. For each leaf, one shared array caches
+ * Speeds up the binary search over the leaves of a memtable's index. For each leaf, a single array caches
  * `directoryKeyBytes` bytes of the leaf's first key: the bytes after the common key prefix, padded with zeros. The array
  * fits into the CPU cache, and most comparisons do not have to read the full key.
  */

@@ -51,8 +51,8 @@ export class LeafSlab {
 }
 
 /**
- * A pool of memory blocks (`LeafSlab`) for the leaves of a memtable's index. New memtables reuse the blocks of released
- * ones, because the garbage collector would be slow to free such long-lived objects.
+ * Keeps the slabs (`LeafSlab`) of released memtables, so that new memtables can reuse them. The garbage collector would be
+ * slow to free such long-lived objects.
  */
 export class LeafPool {
   readonly #free: LeafSlab[] = [];

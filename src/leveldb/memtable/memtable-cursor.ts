@@ -158,8 +158,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest version of the current key that the snapshot can see. Call this after a forward move. The cursor
-   * must already be on that version, or on the newest of all versions of the key. A forward move guarantees this.
+   * Moves to the newest version of the current key that the snapshot can see. The cursor must already be on that version, or
+   * on the newest of all versions of the key. A forward move guarantees this.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);

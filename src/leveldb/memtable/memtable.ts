@@ -168,8 +168,8 @@ export class Memtable {
   }
 
   /**
-   * Adds another reader to a state of the memtable that `pin` has already preserved. `stamp` is the number that `pin`
-   * returned. The new reader must call `unpin`, too.
+   * Adds another reader to a state that `pin` has preserved. `stamp` is the number that `pin` returned, and must still be
+   * pinned. The new reader must call `unpin`, too.
    */
   pinAgain(stamp: number): void {
     const place = this.#pins.lastIndexOf(stamp);

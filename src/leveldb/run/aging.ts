@@ -14,7 +14,7 @@ export interface AgingBytes {
 
 /**
  * The maximum number of groups in an `AgingCounter`. A group counts the bytes that become garbage within one range of
- * sequence numbers. When this limit is exceeded, neighbouring groups are merged.
+ * sequence numbers. If there are more groups, the counter joins neighbouring ones.
  */
 const groupsMax = 16;
 

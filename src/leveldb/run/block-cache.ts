@@ -14,8 +14,8 @@ const blocksPerFileMax = 2 ** 24;
 const missesPerAdmission = 31;
 
 /**
- * Caches verified blocks by file and block number. The cache is 4-way set-associative: a new block replaces the oldest block
- * in its set of four slots. More blocks are evicted if the cache would exceed `bytesMax`.
+ * Caches verified blocks by file and block number. Each block maps to one set of four slots, where it replaces the oldest
+ * block. More blocks are evicted if the cache would exceed `bytesMax`.
  *
  * A block is not cached if it holds a single row and is larger than a page of the table file.
  */

@@ -1,7 +1,7 @@
 /**
  * Rearranges runs for `LevelDB.compactRange`. A merge takes only whole runs, so the key range is first isolated:
  *
- * 1. Split each file that has keys both inside and outside the range. A run has at most two such files.
+ * 1. Split each file whose key range crosses a boundary of the range. A run has at most two such files.
  * 2. Move the files inside the range into separate runs. Put these runs last in the run list, where the oldest runs are.
  * 3. Merge these runs into one.
  * 4. Concatenate the result with the run before it in the list, if their files do not overlap.

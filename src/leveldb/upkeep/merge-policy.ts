@@ -7,13 +7,13 @@ export interface RunSize {
 
 export interface MergeGoals {
   /**
-   * The number of runs (sets of sorted files) above which a merge begins, unless one is already under way. A read may have
-   * to search every run, so their number must stay low.
+   * A merge begins if there are more runs than this, unless one is already under way. A read may have to search every run,
+   * so their number must stay low.
    */
   readonly runsMax: number;
   /** Estimated space amplification: the size of all files divided by the size of the live data. 1 means no garbage. */
   readonly spaceRatio: number;
-  /** If `spaceRatio` is above this value, all runs are merged into one, to free the space of obsolete data. */
+  /** If `spaceRatio` is above this value, all runs are merged into one, to free the space of the garbage. */
   readonly spaceRatioMax: number;
 }
 
@@ -29,8 +29,8 @@ export interface MergeRange {
  */
 const mergeRunsMin = 8;
 /**
- * Merges prefer adjacent runs (sets of sorted files) of similar size. A group of runs counts as similar if no run has more
- * than this fraction of the group's bytes. This avoids rewriting a large run only to add a few small ones.
+ * Merges prefer adjacent runs of similar size. A group of runs counts as similar if no run has more than this fraction of
+ * the group's bytes. This avoids rewriting a large run only to add a few small ones.
  */
 const largestPart = 1 / 4;
 
@@ -73,9 +73,9 @@ function freeRanges(runs: readonly RunSize[]): MergeRange[] {
 }
 
 /**
- * Finds the longest group of adjacent runs (sets of sorted files) that starts at index `from` and is worth merging. A group
- * is worth merging if it has at least `mergeRunsMin` runs, and no run holds more than the fraction `largestPart` of the
- * group's bytes. Returns the index after the group's last run, or undefined if there is no such group.
+ * Finds the longest group of adjacent runs that starts at index `from` and is worth merging. The group needs at least
+ * `mergeRunsMin` runs, and no run may have more than `largestPart` of the group's bytes. Returns the index after the group's
+ * last run, or undefined if there is no such group.
  */
 function similarUntil(runs: readonly RunSize[], from: number, limit: number): number | undefined {
   let total = 0;

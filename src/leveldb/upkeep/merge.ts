@@ -25,9 +25,9 @@ import type { RowSink, RowSource } from "../run/row-stream.ts";
 
 export interface MergeRules extends Retention {
   /**
-   * True if the merge includes the store's oldest run (set of sorted files), so that no older versions exist outside the
-   * merge. The merge can then drop a tombstone if it keeps no older version of that key. It also sees all earlier puts of
-   * each key, so it can mark the version count in each record as complete (record.ts).
+   * True if the merge includes the store's oldest run, so no older versions exist outside the merge. The merge can then drop
+   * a tombstone if it keeps no older version of that key. It can also mark the version count in each record as complete
+   * (record.ts).
    */
   readonly isBottom: boolean;
   /**
@@ -83,8 +83,8 @@ interface OpenKey {
   /** The key being merged. It is a copy, because an input may overwrite its buffer when it moves to the next row. */
   readonly key: Bytes;
   /**
-   * The oldest sequence number at which the store must stay readable. The merge keeps every version that is visible at this
-   * number or later. With Infinity, it keeps only the newest version of each key.
+   * The oldest sequence number at which this key must stay readable. The merge keeps every version that is visible at this
+   * number or later. With Infinity, it keeps only the key's newest version.
    */
   readonly floor: number;
   /**

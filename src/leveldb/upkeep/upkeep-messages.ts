@@ -79,8 +79,7 @@ export type UpkeepReport =
    * The worker has written a new MANIFEST. All files that it lists are durable.
    *
    * - `isFlush`: true if the oldest immutable memtable was flushed. The store then drops that memtable.
-   * - `install`: set if a snapshot was installed, which replaces all files. The value is the `Install.number`. The store
-   *   then drops all immutable memtables.
+   * - `install`: the `Install.number` if an install has replaced all files. The store then drops all immutable memtables.
    */
   | {
       readonly kind: "installed";

@@ -109,8 +109,8 @@ export class UpkeepThread {
   }
 
   /**
-   * Whether a snapshot install is in its last step, in which it replaces the store's content. Nothing may be written to the
-   * store until the install has ended.
+   * Whether an install is in its last step, in which it replaces the store's content. Nothing may be written to the store
+   * until the install has ended.
    */
   get isReplacing(): boolean {
     return this.#install?.isFinishing === true && this.#failure === undefined;

@@ -247,8 +247,8 @@ export class Upkeep implements WorkerService {
   // ---- Merging runs (compaction) ----
 
   /**
-   * Whether the next flush must wait for a merge step, because the store holds too much obsolete data. Delaying flushes
-   * slows down the writers, so obsolete data cannot grow without bound.
+   * Whether the next flush must wait for a merge step, because the store has too much garbage. Delaying flushes slows down
+   * the writers, so the garbage cannot grow without limit.
    */
   #mustMergeFirst(): boolean {
     if (this.#mergeFirstBytes <= 0) return false;
@@ -564,8 +564,8 @@ export class Upkeep implements WorkerService {
 }
 
 /**
- * The approximate maximum number of files in a run that a merge writes. The merge makes its output files large enough for
- * this. This limits the number of open files.
+ * A merge makes its output files so large that the new run has at most about this many files. This limits the number of open
+ * files.
  */
 const filesPerRun = 64;
 /** Number of merges that may be under way at once. */
