@@ -128,7 +128,7 @@ function decodeSession(reader: ByteReader): SessionStamp | undefined {
 }
 
 /**
- * Validates the head and the session of an encoded command, and moves `reader` past them. Creates no objects. Throws
+ * Checks the time, author and session of an encoded command, and moves `reader` past them. Creates no objects. Throws
  * DecodeError in the same cases as the constructor of `CommandHead`.
  */
 export function checkHead(reader: ByteReader): void {

@@ -145,7 +145,7 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
   }
 }
 
-/** Pass `timeMs: 0`, so that this command does not advance the cluster's lease clock. */
+/** Returns an encoded command that raises the cluster's feature level to `level`. */
 export function levelCommand(level: number): Bytes {
   const writer = new ByteWriter(32);
   // Pass `timeMs: 0`, so that this command leaves the cluster's lease clock unchanged. A command's `timeMs` normally

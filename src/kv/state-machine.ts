@@ -506,9 +506,7 @@ interface Meta {
   readonly compactRevision: number;
   /** The approximate total size of all key changes ever recorded, in bytes. Discarding old history does not lower it. */
   readonly historyBytes: number;
-  /**
-   * The key of the expiry index at which the next scan for expired keys starts. All index entries before it are tombstones.
-   */
+  /** The key of the expiry index at which the next scan for expired keys starts. All rows before it are tombstones. */
   readonly walkFrom: Bytes;
 }
 

@@ -238,9 +238,8 @@ abstract class ReadCall<Forwarded extends KeyRead | PageRead> extends ForwardedC
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
     if (reply.kind === "answer") return this.found(reply.status, reply.payload);
-    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries. The
-    // status NoKeyValue means that the leader could not decode the request. It counts as retryable here, because the next
-    // leader may run a newer version of kvraft that understands the request.
+    // If a retry cannot help, pass the leader's refusal on. Otherwise send ErrWrongLeader, so that the client retries.
+    // A retry can help after NoKeyValue: this leader could not decode the read, but the next leader may run a newer release.
     const isFinal = reply.kind === "refusal" && !isRetryable(reply.status) && reply.status !== "NoKeyValue";
     if (isFinal) this.read.refused(reply.status, reply.text, reply.facts);
     else this.read.refused("ErrWrongLeader", reply.text);

@@ -186,7 +186,7 @@ export class KvService {
 
   /**
    * Proposes the encoded command `owned`, after writing the current time (lease clock) and the sender's identity into its
-   * header. If keys or leases have expired, first proposes a command that deletes them.
+   * head. If keys or leases have expired, first proposes a command that deletes them.
    */
   #start(
     caller: Proposer,

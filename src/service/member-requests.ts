@@ -113,8 +113,8 @@ export class MemberRequests {
   }
 
   /**
-   * Call this when the ReadIndex request with the id `context` has confirmed that this node is still the leader. Runs the
-   * membership request that waited for this confirmation. Returns false if there is none.
+   * Call this when the ReadIndex round with the id `context` has confirmed that this node is still the leader. Runs the
+   * request that waited for this confirmation. Returns false if there is none.
    */
   readable(context: number): boolean {
     const request = this.#confirming.get(context);

@@ -8,8 +8,8 @@ import { plainResult, type Result } from "../result.ts";
 import type { State } from "../state.ts";
 
 /**
- * Sets the wall-clock time that all members share. Until the next `clock` command, the shared time then advances together
- * with the lease clock, which is the cluster's own clock for expiring leases.
+ * Sets the wall time that all members share. Until the next `clock` command, the wall time advances together with the lease
+ * clock (the clock by which leases expire).
  */
 export class ClockCommand extends CommandHead {
   readonly type = "clock";

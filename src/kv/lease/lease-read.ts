@@ -2,8 +2,8 @@
  * The requests that list leases, or the keys attached to a lease. They are `RangeRead`s (../range-read.ts), and are answered
  * in pages.
  *
- * - `leases` scans a range of lease ids. Each returned row is: the byte 1, id, ttlMs varint, remainingMs varint, keyCount
- *   varint.
+ * - `leases` scans a range of lease ids. Each returned row is: the byte 1, id, ttlMs varint, remainingMs varint,
+ *   keyCount varint.
  * - `lease-keys` scans the keys attached to leases. Each bound of its range is a lease id followed by a key. It returns
  *   ordinary pages of keys.
  *

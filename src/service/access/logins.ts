@@ -105,9 +105,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // Accept a client that never logged in, but refuse one whose login has expired. To do so, check the first kind of
-      // client as for a `users-status` request (always permitted), and a client with a login as for a `status` request
-      // (needs a valid login).
+      // Accept a client without a login, but refuse one whose login has expired. The request type `users-status` is always
+      // permitted. The type `status` needs a valid login.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

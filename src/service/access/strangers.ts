@@ -26,8 +26,8 @@ export class Strangers {
   }
 
   /**
-   * Called when the first part of a large request has arrived. If the client needs a login and has none, refuses the request
-   * and returns true. The server then does not have to buffer the rest of the request.
+   * Called when the first part of a large request has arrived. If the client must log in first, refuses the request and
+   * returns true. The server then does not have to buffer the rest of the request.
    */
   refuseLarge(replyTo: ReplyTo): boolean {
     const { connection } = replyTo;
