@@ -51,10 +51,7 @@ const workerNice = 5;
 /** After each step of non-urgent work, a worker sleeps for at most this many ms. This leaves CPU time for clients. */
 const restMsMax = 50;
 
-/**
- * How long `wait` sleeps, in ms, to avoid a busy loop. A worker first posts a message, and then increments a shared counter.
- * If the message is received between these two steps, a wait on the counter returns at once, so `wait` sleeps instead.
- */
+/** How long `wait` sleeps, in ms, when a worker has posted a message but not yet incremented the shared message counter. */
 const countedMs = 0.1;
 /** A worker runs a minor (young generation) garbage collection each time it has worked for this many ms. */
 const collectEveryMs = 50;

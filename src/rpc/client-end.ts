@@ -72,9 +72,9 @@ export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
  * A client's connection to one address. It reconnects automatically. Each call gets a result: the reply, or the reason why
  * there is none. All calls of one turn of the event loop are sent in one write.
  *
- * The ClientEnd pings the server while a call waits for its reply. With `keepConnected`, it pings all the time. If the pings
- * get no answer, the connection is called "silent". The ClientEnd then dials a second connection, and keeps whichever of the
- * two answers first. New calls wait until then.
+ * The ClientEnd checks the connection while a call waits, or always with `keepConnected`. If a check finds no sign of life,
+ * it sends a ping. If the pings get no answer, the connection is "silent". The ClientEnd then dials a second connection, and
+ * keeps the one that answers first. Meanwhile, new calls wait for the dial.
  */
 export class ClientEnd {
   readonly address: Address;
@@ -449,10 +449,7 @@ export class ClientEnd {
     }
   };
 
-  /**
-   * Called when a connection that was marked as unresponsive answers again. Cancels the attempt to open a replacement
-   * connection, and sends the waiting calls.
-   */
+  /** Called when a silent connection answers again. Stops dialling a second connection, and sends the waiting calls. */
   #answersAgain(connection: Connection<undefined>): void {
     this.#stopDialling();
     this.#sendWaiting(connection);
@@ -504,8 +501,8 @@ export class ClientEnd {
   }
 
   /**
-   * Redials immediately after a lost connection. This is also a quick test of whether the server's process has exited: if
-   * its port is now closed, the process has probably exited.
+   * Redials immediately after a lost connection. If this dial finds the port closed, the server's process has probably
+   * exited.
    */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;

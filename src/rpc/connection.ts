@@ -367,5 +367,5 @@ export class Connection<Context = unknown> implements LinkOwner {
   }
 }
 
-/** After every this many frames, a connection checks whether it may keep reading input in this turn of the event loop. */
+/** A connection handles this many frames, and then checks whether it may keep reading in this turn of the event loop. */
 const framesPerCheck = 16;

@@ -102,9 +102,9 @@ export const memberBytesMax = 128 * 1024 * 1024;
  */
 export const freedBytesMax = 32 * 1024 * 1024;
 /**
- * After connections have released many buffers, the server runs the garbage collector. `collections` is the number of runs.
- * `collectAfterMs` is the pause before each run, because the buffers may still be referenced right after their release. One
- * run takes about 1 ms.
+ * After connections have released many buffers, the server runs the garbage collector `collections` times. It waits
+ * `collectAfterMs` before each collection, because the buffers may still be referenced right after their release. One
+ * collection takes about 1 ms.
  */
 export const collectAfterMs = 100;
 export const collections = 2;

@@ -28,8 +28,9 @@ export class AcceptedPeers implements AcceptedConnections {
   }
 
   /**
-   * Registers an incoming connection from a peer, after its handshake. From now on, this server uses it to send to that peer
-   * process (`bootId`), in place of any older incoming connection with the same `purpose` (control or bulk).
+   * Registers an incoming connection from a peer, after its handshake. This server can also send on such connections, for
+   * example when its own connection to the peer is down. For each peer process (`bootId`) and `purpose` (control or bulk),
+   * it uses the newest one.
    */
   add(nodeId: NodeId, bootId: string, purpose: HelloPurpose, connection: Connection<ConnectionInfo>): void {
     this.#connections.set(nameOf(nodeId, bootId, purpose), connection);

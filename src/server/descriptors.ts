@@ -16,9 +16,7 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/**
- * The server reserves file descriptors for at least this many peers, even if it has fewer now, so that the cluster can grow.
- */
+/** The server requires file descriptors for at least this many peers, so that a smaller cluster can grow later. */
 const othersMin = 2;
 /**
  * The number of file descriptors reserved for the process itself: standard streams, the event loop, locks, listeners, the

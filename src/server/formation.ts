@@ -40,9 +40,7 @@ export interface FormationOptions {
 const askEveryMs = 200;
 /** The timeout of one formation request to another server, in ms. */
 const askTimeoutMs = 1000;
-/**
- * This server logs that another server is unreachable only after this many ms, because that server may still be starting.
- */
+/** This server waits this many ms before it logs why another server is unreachable. That server may still be starting. */
 const explainAfterMs = 5000;
 /** While a server stays unreachable, its connection error is logged again at this interval, in ms. */
 const explainEveryMs = 60_000;

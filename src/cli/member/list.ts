@@ -40,8 +40,8 @@ export const memberListCommand: Command = {
     }),
 };
 
-// Do not use role names such as "voter" in a column's `meaning`. These texts are printed below the table, and `kvraft member
-// list | grep voter` should find only the rows of voters.
+// Do not use role names such as "voter" in a column's `meaning`. These texts are printed below the table, and
+// `kvraft member list | grep voter` should find only the rows of voters.
 const columns: readonly Column<MemberStatus>[] = [
   { title: "ID", cell: ({ nodeId }) => nodeId },
   { title: "ADDRESS", isLong: true, cell: ({ address }) => address },

@@ -56,7 +56,7 @@ export async function runRepl(
   for await (const line of readLines(context.stdin)) {
     const status = await session.run(line);
     if (status === "leave") return exitStatus.done;
-    // Stop the script at an error. A negative result (`exitStatus.negative`), such as a missing key, is not an error.
+    // Stop the script at an error. A negative answer (`exitStatus.negative`), such as a missing key, is not an error.
     if (status > exitStatus.negative) return status;
   }
   session.finish();

@@ -10,8 +10,8 @@ import { unpackerOf } from "../disk/compressed-file.ts";
 import { codeOf } from "../error-code.ts";
 
 /**
- * One client key in a backup. `lease` and `expires` come from the SQL table `lifetimes`, and the other fields from the table
- * `kv`.
+ * A key that a client wrote, as a backup stores it. `lease` and `expires` come from the SQL table `lifetimes`. The other
+ * fields come from the table `kv`.
  */
 export interface BackupRow {
   readonly key: Bytes;

@@ -39,7 +39,7 @@ const syncEveryBytes = 1024 * 1024;
  * outside the JavaScript heap, so the collector would otherwise run too late.
  *
  * The collection is asynchronous, because a synchronous one would add 2.5 us to the average `get()` of the store. An
- * asynchronous collection finishes only between turns of the event loop. So no memory is freed during a long synchronous
+ * asynchronous collection finishes only between turns of the event loop. So it frees no memory during a long synchronous
  * loop of reads.
  */
 const collectEveryBytes = 32 * 1024 * 1024;

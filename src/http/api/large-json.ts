@@ -24,10 +24,7 @@ export function isOnePiece(json: unknown): boolean {
   return lengthOf(json) <= jsonPieceLength;
 }
 
-/**
- * Count the JSON's size against the memory limit. Double it, because the keys and values from which the JSON is made may
- * still be in memory too.
- */
+/** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
 export function jsonLineStream({ turns, exchange }: ApiCall, json: object): BodyStream {
   return async (write) => {
     // Count twice the JSON's size against the memory limit, because the raw keys and values may still be in memory.
