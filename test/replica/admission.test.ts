@@ -206,7 +206,7 @@ test("an earlier process that stays silent loses its admission, and late answers
   world.pass(silenceMs - 100);
   expect(world.take()).toEqual(["a: holds -?"]);
   world.pass(200);
-  expect(world.take()).toEqual(["ended 2", "b: holds a?"]);
+  expect(world.take()).toEqual(["ended 2", "b: holds a?", "b: holds -?"]);
   world.answerFolder(n2, a, undefined);
   world.answerFolder(n2, a, a);
   world.pass(100);
@@ -416,6 +416,16 @@ test("a copy that was stopped does not take the place of an original that pauses
   world.meet(n2, startOf(b));
   world.connected.delete(b.id);
   world.pass(3 * silenceMs);
+  expect(world.admission.admittedBoot(n2)).toEqual(a);
+});
+
+test("an original that has paused counts again when the copy that took its place is silent but still connected", () => {
+  const world = new World();
+  world.admit(n2, startOf(a));
+  world.meet(n2, startOf(b));
+  world.pass(silenceMs + 100);
+  expect(world.admission.admittedBoot(n2)).toBeUndefined();
+  world.pass(silenceMs + 100);
   expect(world.admission.admittedBoot(n2)).toEqual(a);
 });
 

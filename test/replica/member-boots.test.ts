@@ -95,6 +95,16 @@ test("a vote or an acceptance takes effect, and leaves, only when its term is du
   }
 });
 
+test("a process gives no vote in the term of its start, because a folder that was set back may have forgotten one", () => {
+  const { boots, clock } = newMember();
+  boots.met(n2, startOf(boot(1, "b")));
+  clock.run(0);
+  const request = { kind: "request-vote", from: n2, to: n1, preVote: false, isTransfer: false } as const;
+  const passes = (term: number) =>
+    boots.mayStep({ ...request, term, last: { index: 50, term: 4 } }, boot(1, "b").id, () => {});
+  expect([4, 5, 6].map(passes)).toEqual([true, false, true]);
+});
+
 test("when too few voters accept each other, the log says how to recover", () => {
   const { boots, clock, known, lines } = newMember();
   for (const id of [n2, n3]) known.set(id, { boot: boot(9, "f"), term: 9, index: 0 });

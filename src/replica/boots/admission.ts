@@ -178,6 +178,7 @@ export class Admission {
     this.#askForLateProofs(nodeId, node);
     this.#questions.askAgain(nodeId, node);
     if (node.waiting.length > 0) this.#startNext(nodeId, node);
+    else if (node.applicant !== undefined) this.#returnToEarlier(nodeId, node, node.applicant);
     const { applicant } = node;
     if (applicant === undefined) return;
     if (applicant.phase === "earlier") this.#awaitEarlier(nodeId, node, applicant);
@@ -207,6 +208,14 @@ export class Admission {
     if (applicant !== undefined) node.waiting.push(applicant.start);
     node.applicant = newApplicant(this.#options, nodeId, next, admitted);
     if (admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
+  }
+
+  /** Accepts a peer's old process again if it is still connected, and the new process falls silent during its check. */
+  #returnToEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
+    const { earlier, phase, life } = applicant;
+    if (phase === "earlier" || earlier === undefined) return;
+    if (this.#options.isConnected(nodeId, earlier.boot.id) && life.isGone())
+      this.#drop(nodeId, node, applicant);
   }
 
   /**

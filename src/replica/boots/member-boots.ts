@@ -151,7 +151,7 @@ export class MemberBoots {
 
   /**
    * Called when a peer has accepted a connection from this node. Returns false if the caller must close the connection,
-   * which happens in two cases:
+   * which happens in three cases:
    * - The peer is still forming the cluster.
    * - This node refuses the peer's process, and has already told it so.
    */
@@ -197,6 +197,8 @@ export class MemberBoots {
    * Returns true if a received message may be passed to Raft now. Returns false in two cases:
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
+   * - The message asks for a vote in the term that this process found on its disk. The message is dropped. The data folder
+   *   may be a copy from before a vote in that term. The other members cannot notice that, because they compare only terms.
    * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node first
    *   writes the term to disk, and then passes the message to `later`. The saved term lets this node detect a rolled-back
    *   data folder, if the sender ever restarts with a lower term.
@@ -209,6 +211,7 @@ export class MemberBoots {
     // effect: nothing relies on it, and a process that waits to be accepted sends pre-votes all the time.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
+    if (message.kind === "request-vote" && term === this.start.term) return false;
     if (message.kind === "heartbeat") {
       memory.noteIndex(from, message.held ?? 0);
       return true;
