@@ -65,8 +65,9 @@ export class BackupReader {
    * Throws CORRUPTION for a row that has an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // In the store, the clients' keys (`users`) all begin with `userByte`. So they go before the first internal row with a
-    // higher first byte. The first `yield* users` yields all of these keys. Later ones yield nothing.
+    // Insert the clients' keys (`users`) among the internal rows, in store order. In the store, these keys all begin with
+    // `userByte`, so they belong before the first internal row with a higher first byte. `users` is a generator, so only the
+    // first `yield* users` yields anything.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -20,8 +20,9 @@ const chunkBytesMax = 1024 * 1024;
  */
 const revisionsAhead = 2 ** 32;
 /**
- * A restore moves the cluster's lease clock forward by this many ms. Client sessions carry their start time on that clock.
- * After the jump, the new cluster can recognize sessions of the old cluster by their earlier start time, and refuse them.
+ * A restore moves the cluster's lease clock forward by this many ms, so that the new cluster can recognize and refuse client
+ * sessions of the old cluster. Each session carries its start time on that clock. That time may be up to `bornAheadMsMax` ms
+ * in the future, so the jump must be larger than that.
  */
 const clockAheadMs = bornAheadMsMax + 1;
 

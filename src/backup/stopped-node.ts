@@ -36,8 +36,8 @@ export interface EntryRange {
 /** `replay` reads the Raft log in slices of at most this many bytes. */
 const sliceBytesMax = 4 * 1024 * 1024;
 /**
- * The size of the segment file that opening the Raft log may create. It is small, because the file never reaches the disk:
- * `OverlayDisk` keeps it in memory.
+ * Opening the Raft log may create a new segment file of up to this size. The size is small, because `OverlayDisk` keeps that
+ * file in memory and never writes it to disk.
  */
 const segmentBytesMax = 64 * 1024;
 

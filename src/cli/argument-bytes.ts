@@ -27,8 +27,9 @@ export function processArguments(args: readonly string[]): string[] {
 }
 
 /**
- * Returns `args` with their invalid UTF-8 bytes recovered and escaped, as `processArguments` does. `line` is the raw command
- * line: all arguments, each followed by a zero byte. It is undefined when the operating system does not provide it.
+ * Returns `args` with each invalid UTF-8 byte escaped, as `processArguments` does. Takes the original bytes from `line`, the
+ * raw command line: all arguments, each followed by a zero byte. `line` is undefined when the operating system does not
+ * provide it.
  */
 export function exactArguments(args: readonly string[], line: Bytes | undefined): string[] {
   const given = line === undefined ? [] : splitLine(line).slice(-args.length);

@@ -71,7 +71,10 @@ async function clientSettings(context: Context, settings: Settings): Promise<Use
   const file = new GivenSettings({});
   const { servers, source, timeoutMs, clusterId, tls } = await resolveEndpoints(context, settings, file);
   const { environment } = context;
-  /** Builds one setting's output row. `given` holds the flags and variables that can set it, highest precedence first. */
+  /**
+   * Builds one setting's output row. `given` maps the name of each flag or environment variable for this setting to its
+   * value, highest precedence first.
+   */
   const row = (
     setting: string,
     value: string | boolean | undefined,

@@ -54,8 +54,8 @@ export const statusTimeoutMs = 1000;
 /** How long `members()` tries to get the member list from the leader, in ms, before it accepts a follower's list. */
 export const membersPatienceMs = 2000;
 /**
- * A request for one chunk of a snapshot divides its timeout by this number to get the time limit of one attempt. This leaves
- * time to retry after a lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
+ * The time limit of one attempt to fetch a snapshot chunk is the request's timeout divided by this number. This leaves time
+ * to retry after a lost reply. Example: with a timeout of 6 s, each attempt gets 2 s.
  */
 export const snapshotTriesMin = 3;
 /**

@@ -353,7 +353,8 @@ export class KVClient extends KeyClient {
    * with a KVError.
    *
    * Without `to`, the leader chooses the voter with the longest log, and the promise resolves when the old leader no longer
-   * leads. The leadership may then move twice: if an answer is lost, the client's retry can reach the new leader.
+   * leads. Such a call may move the leadership twice. If an answer is lost, the client's retry can reach the new leader,
+   * which then transfers the leadership again.
    */
   transferLeadership(to?: string, options: CallOptions = {}): Promise<void> {
     return this.#members.transferLeadership(to, options);

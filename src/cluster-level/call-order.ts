@@ -15,8 +15,8 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending read, so that later writes wait for it. Returns the same promise. For a read from a snapshot, call
-   * the method `other` instead: writes need not wait for such a read.
+   * Registers a pending read, so that later writes wait for it. Returns the promise `read`. For a read from a snapshot, call
+   * `other()` instead: writes need not wait for such a read.
    */
   read<T>(read: Promise<T>): Promise<T> {
     this.#readsEnded = endOfBoth(this.#readsEnded, read);
@@ -29,7 +29,7 @@ export class CallOrder {
   }
 
   /**
-   * Registers a pending call that does not delay later writes, such as a read from a snapshot. The promise `ended` still
+   * Registers a pending call that later writes need not wait for, such as a read from a snapshot. Only the promise `ended`
    * waits for it. Returns `call`.
    */
   other<T>(call: Promise<T>): Promise<T> {

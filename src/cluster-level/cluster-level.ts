@@ -86,7 +86,10 @@ export class KvraftClusterLevel<Key = string, Value = string> extends AbstractLe
   Key,
   Value
 > {
-  /** Redeclared with a looser type. With the inherited one, this class would not be assignable to `AbstractLevel`. */
+  /**
+   * The inherited field `hooks`, redeclared with a looser type. With the inherited type, this class would not be assignable
+   * to `AbstractLevel`.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: no other type fits both this class and its base class.
   declare hooks: AbstractDatabaseHooks<any>;
   readonly #cluster: string | KVClient;

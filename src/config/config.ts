@@ -130,8 +130,8 @@ export interface Limits {
    */
   readonly clientBytes: number;
   /**
-   * The size, in bytes, at which the store flushes its memtable. While the store holds little data, it may flush at a
-   * smaller size. It does not do so if this setting is higher than its default.
+   * The size, in bytes, at which the store flushes its memtable. Unless this setting is higher than its default, the store
+   * may flush earlier while it holds little data.
    */
   readonly memtableBytes: number;
   /** The size limit of a Raft log segment file, in bytes. A write that does not fit starts a new file. */

@@ -23,8 +23,9 @@ export interface HttpSettings {
 export const httpConnectionsMin = 8;
 
 /**
- * Reads the `http` section of the configuration. Returns undefined if the server has no HTTP port, or a setting is invalid.
- * `taken` lists the addresses on which the server listens for its native protocol.
+ * Reads the `http` section of the configuration. Returns undefined if the server has no HTTP port, and may do so if a
+ * setting is invalid. `taken` lists the addresses on which the server already listens for clients and peers. The HTTP port
+ * must not use them.
  */
 export function readHttp(file: Mapping, taken: readonly Address[]): HttpSettings | undefined {
   const from = file.mapping("http");

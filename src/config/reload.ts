@@ -82,8 +82,8 @@ function isLive(key: keyof Limits): boolean {
 }
 
 /**
- * Checks a new value (`bytes`) for the limit `key`. Returns false only if `key` is `uncommittedBytes` and the value is too
- * small for a put with the largest allowed key and value.
+ * Returns whether `bytes` is an acceptable new value for the limit `key`. Only `uncommittedBytes` has a rule: it must be
+ * large enough for a put with the largest allowed key and value.
  */
 function holdsPut(key: keyof Limits, bytes: number, { keyBytes, valueBytes }: Limits): boolean {
   return key !== "uncommittedBytes" || bytes >= keyBytes + valueBytes + putOverheadBytes;

@@ -28,7 +28,8 @@ export const progressBytesMin = 16 * 1024;
  */
 export const sendMsMax = 60_000;
 /**
- * An idle connection is closed after this many ms. This is longer than Prometheus's default scrape interval of one minute.
+ * An idle connection is closed after this many ms. Prometheus scrapes once a minute by default, so its connection stays open
+ * between scrapes.
  */
 export const idleMsMax = 75_000;
 /**

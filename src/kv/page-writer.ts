@@ -85,7 +85,8 @@ class PageWriter {
 
   /**
    * Writes the rows of one page. Returns undefined if this is the last page. Otherwise returns where the next page starts:
-   * `keys` with the remaining keys or, if the read lists the versions of one key, the next `revision` to read.
+   * - `{ revision }`, the next revision to read, if the read lists the versions of one key
+   * - `{ keys }`, the remaining keys, for any other read
    */
   write(): Partial<RangeRead> | undefined {
     const { keys, reads } = this.#read;

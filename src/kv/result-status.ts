@@ -68,7 +68,10 @@ export const statuses = [
 
 export type Status = (typeof statuses)[number];
 
-/** For each status, whether it is the final result of an applied command. That command may have succeeded or failed. */
+/**
+ * Maps a status to true if it is the final result of an applied command. That result may be a success (`OK`) or a failure
+ * (such as `ErrNotNumber`).
+ */
 const decided = {
   OK: true,
   ErrNoKey: true,

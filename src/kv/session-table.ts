@@ -332,7 +332,8 @@ const goneMark = 1;
  *              | 1                                     the payload was dropped
  *              | size varint, logIndex varint, data    `data` has `size - 1` bytes; `logIndex` is that of the command
  *
- * `first` and `last` are the sequence numbers of the oldest and the newest kept result. `Session` has the remaining fields.
+ * `first` and `last` are the sequence numbers of the oldest and the newest kept result. The session's other fields are
+ * explained at `Session`.
  */
 function encodeSession(session: Session): Bytes {
   const writer = new ByteWriter(32 + 8 * session.results.length);

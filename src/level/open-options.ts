@@ -14,8 +14,8 @@ export interface Options {
   /** Throws EXISTS if the database exists. Default: false. */
   readonly errorIfExists?: boolean | undefined;
   /**
-   * Makes `open` verify all files, and fail if a write is missing from the middle of the log, even an unsynced one. Reads
-   * always verify checksums. Default: false.
+   * Makes `open` verify all files. `open` then also fails if a write is missing from the middle of the log, even if that
+   * write was never synced. Reads verify checksums with or without this option. Default: false.
    */
   readonly paranoidChecks?: boolean | undefined;
   /** The size at which a memtable is flushed, in bytes. Up to three memtables exist at a time. Default: 16 MiB. */

@@ -12,8 +12,10 @@ export const pauseMsMax = 4;
 export const filesPerMemtable = 64;
 
 /**
- * Returns the backpressure, from 0 (write at full speed) to 1 (stop writing). `memtables` is the size of the unflushed
- * data, in full memtables. The pressure rises from 2 to 3 memtables, and from 3 to 6 times `runsMax` runs.
+ * Returns the backpressure, from 0 (write at full speed) to 1 (stop writing). It is the higher of two values:
+ *
+ * - One rises from 0 to 1 as `memtables` goes from 2 to 3. `memtables` is the size of the unflushed data, in full memtables.
+ * - The other rises from 0 to 1 as `runCount` goes from `3 * runsMax` to `6 * runsMax`.
  */
 export function pressureOf(memtables: number, runCount: number, runsMax: number): number {
   const memory = (memtables - (1 + sealedMax / 2)) / (sealedMax / 2);

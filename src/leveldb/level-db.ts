@@ -134,7 +134,10 @@ export class LevelDB {
     return this.#upkeep.runs.manifest.applied;
   }
 
-  /** The last Raft log entry of the state that `beginInstall` last installed; {0, 0} if no state was installed. */
+  /**
+   * The index and term of the last Raft log entry that the most recently installed state includes (see `beginInstall`). Both
+   * are 0 if no state was installed.
+   */
   get logStart(): Applied {
     return this.#upkeep.runs.manifest.logStart;
   }
@@ -220,8 +223,9 @@ export class LevelDB {
   /**
    * Iterates over the versions of `key`, newest first. Skips those newer than `options.sequence`. Goes back no further than
    * the version that was current at `historyFloor`, the oldest readable sequence number. A key outside the `versioned` range
-   * has only one version.
-   * The caller must read the result in a loop, or close it. Throws as `get` does.
+   * has only one version. Throws as `get` does.
+   *
+   * The iterator keeps memory and files in use until it is exhausted or closed. A `for...of` loop always closes it.
    */
   versions(key: Bytes, options?: ReadOptions): KeyVersions {
     this.#checkOpen();

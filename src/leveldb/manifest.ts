@@ -89,8 +89,8 @@ export interface RunState {
 }
 
 /**
- * An unfinished merge. It moves keys in ascending order from the input runs to the output run. The list `Manifest.runs` has
- * the output run after the input runs.
+ * An unfinished merge. It moves keys in ascending order from the input runs to the output run. In `Manifest.runs`, the
+ * output run comes after the input runs.
  */
 export interface MergeState {
   /** Ids of the runs that are merged, newest first. They are adjacent in the list of runs. */
@@ -111,8 +111,8 @@ export interface Manifest {
   /** The store can be read at this sequence number and at all later ones. Older versions may be missing. */
   readonly historyFloor: number;
   /**
-   * The last Raft log entry of the state that was last installed from another store; {0, 0} if none was installed. The Raft
-   * log need not contain the entries up to this one.
+   * The index and term of the last Raft log entry that the most recently installed snapshot includes; {0, 0} if no snapshot
+   * was installed. The Raft log need not contain the entries up to this one.
    */
   readonly logStart: Applied;
   /** All runs, newest first. */

@@ -43,7 +43,10 @@ export interface KeyRecord extends Lifetime {
  */
 export interface StoredRecord extends Omit<KeyRecord, "modified"> {
   readonly isTombstone: boolean;
-  /** Whether `created` and `count` cover all puts since the key was created. Always true for a tombstone. */
+  /**
+   * Whether `created` and `count` are known to be exact. If false, an older memtable or run may hold earlier puts of the key
+   * that they do not include. Always true for a tombstone.
+   */
   readonly isComplete: boolean;
   /**
    * The sequence number of the put that created the key; 0 for a tombstone. If `isComplete` is false, the true number may be
@@ -69,8 +72,8 @@ export interface Life {
 }
 
 /**
- * A mutable `Life`, which holds the sequence number at which a key was created and its number of versions. A scan reuses one
- * such object to avoid allocations.
+ * A `Life` (a key's creation sequence number and version count) with writable fields. A scan reuses one such object to avoid
+ * allocations.
  */
 export type MutableLife = { -readonly [Field in keyof Life]: Life[Field] };
 
@@ -195,8 +198,8 @@ export function valueBetween(bytes: Bytes, start: number, end: number): Bytes | 
 }
 
 /**
- * Reads `created`, `count` and `isComplete` of an encoded record, which is at [start, end) of `bytes`, into `life`. Both
- * numbers are 0 for a tombstone. Throws DecodeError if the header of the record is damaged.
+ * Decodes the record at [start, end) of `bytes`, and copies its fields `created`, `count` and `isComplete` into `life`.
+ * `created` and `count` are 0 for a tombstone. Throws DecodeError if the header of the record is damaged.
  */
 export function readLife(bytes: Bytes, start: number, end: number, life: MutableLife): void {
   const flags = checkedFlags(bytes, start, end);
@@ -297,8 +300,8 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 }
 
 /**
- * Combines two sets of metadata of the same key, one from a newer and one from an older memtable or run. The metadata is
- * `created`, the sequence number that created the key, and `count`, the number of versions since then.
+ * Combines a key's metadata from a newer memtable or run with its metadata from an older one. The metadata is `created`, the
+ * sequence number that created the key, and `count`, the number of versions since then.
  *
  * - If `newer` already counts all puts (`isComplete`), returns `newer`.
  * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.

@@ -240,10 +240,9 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Never send a commit index above `match`. A follower that gets a commit index beyond the end of its log concludes that
-    // its disk has lost entries.
-    // Send 0 until an entry of this term is committed, because only then is it certain that a quorum shares this leader's
-    // log.
+    // Never send a commit index above `match`: a follower that gets a commit index beyond the end of its log concludes that
+    // its disk has lost entries. To avoid such a false alarm, also send 0 until an entry of this term is committed. Only
+    // then is it certain that a quorum shares this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;

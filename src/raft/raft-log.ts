@@ -186,9 +186,9 @@ export class RaftLog {
   }
 
   /**
-   * Returns the id of a snapshot's last entry if that snapshot has replaced the log since the previous call. Otherwise
-   * returns undefined. Call this before each log write, and pass the result as the write's `start`. The write then resets
-   * the log on disk, too.
+   * If a snapshot has replaced the log since the previous call, returns the id of the snapshot's last entry. Otherwise
+   * returns undefined. Call this before each log write, and pass the result as `Write.start`, so that the write also
+   * replaces the log on disk.
    */
   takeStart(): EntryId | undefined {
     if (this.#isStarting) return undefined;

@@ -364,7 +364,7 @@ export class Raft {
     this.#countVote(this.#options.id, true, true);
   }
 
-  /** Starts an election. The node requests votes, and counts its own, only once the new term is on disk (thesis 3.8). */
+  /** Starts an election. The node first saves the new term. Then it asks for votes and counts its own vote (thesis 3.8). */
   #campaign(why: string, isTransfer: boolean): void {
     this.#trace("candidate", this.#term + 1, why);
     this.#role = "candidate";
@@ -486,8 +486,8 @@ export class Raft {
       preVote: true,
       granted,
     });
-    // Start a new pre-vote now, instead of waiting for the election timeout. This node has refused the vote only because the
-    // sender's log is behind its own. The sender has no leader either, so it would vote for this node.
+    // If this node is itself a pre-candidate, and has refused only because the sender's log is behind its own, start a new
+    // pre-vote now instead of after the election timeout. The sender has no leader either, so it would vote for this node.
     if (mayVote && !granted && this.#role === "pre-candidate") this.#preCampaign();
   }
 

@@ -8,8 +8,8 @@ export interface Keep {
   /** The last index that compaction may drop. The store has applied the entries up to here and synced their changes. */
   readonly upTo: Index;
   /**
-   * The number of newest entries to keep, so that a lagging follower needs no snapshot. Compaction may keep fewer entries if
-   * they take at least `tailBytes` bytes.
+   * The number of newest entries to keep, so that a lagging follower needs no snapshot. Compaction may keep fewer, as long
+   * as the kept entries take at least `tailBytes` bytes.
    */
   readonly tailEntries: number;
   /** Compaction may keep fewer than `tailEntries` entries if the kept ones take at least this many bytes on disk. */

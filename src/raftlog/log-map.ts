@@ -65,8 +65,8 @@ export class LogMap {
   /**
    * Appends a segment file to the log, and drops the existing entries from `header.firstIndex` on.
    *
-   * The new segment continues the log after the batch (log write) `header.afterBatch`, so any later batches in old segments
-   * become obsolete. Removes the old segments that hold only obsolete batches, and returns them.
+   * `header.afterBatch` is the number of the last valid batch (log write) in the old segments. Their later batches are
+   * obsolete. This method removes the old segments that hold only obsolete batches, and returns them.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;

@@ -117,9 +117,11 @@ export class LogWriter {
   }
 
   /**
-   * Creates a segment file, and blocks until it is durable. The file's first batch (log write) is the one that the caller
-   * has prepared with `startBatch`. It gets the batch number `number + 1`. `afterBatch` is the number of the batch that
-   * precedes it in the log, and `link` is the header checksum of that preceding batch.
+   * Creates a segment file, and blocks until it is durable. The caller must have prepared the file's first batch (log write)
+   * with `startBatch`. That batch gets the number `number + 1`.
+   *
+   * `afterBatch` and `link` identify the previous batch in the log: `afterBatch` is its number, and `link` is its header
+   * checksum.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;

@@ -40,8 +40,8 @@ type Done = (error?: Error) => void;
 interface Save extends SavedState {
   readonly done: Done;
   /**
-   * The batches of this call that are already synced. `place` is a batch's position on disk. The batch ends just before
-   * `entries[entriesEnd]`.
+   * The batches of this call that are already synced. `place` is a batch's position on disk. `entriesEnd` is the index in
+   * `entries` after the batch's last entry.
    */
   readonly parts: { place: BatchPlace; entriesEnd: number }[];
   /** How many of `entries` have been written and synced so far. */

@@ -153,8 +153,8 @@ export class LogScan {
   }
 
   /**
-   * Reads the batches of one segment. `next` is the following segment, if any. Its header says after which batch it
-   * continues the log (`next.header.afterBatch`). This method ignores the batches of `segment` that come after that one.
+   * Reads the batches of `segment`. `next` is the following segment, if any. Stops after batch number
+   * `next.header.afterBatch`, because the log continues in `next` from there. Any later batches in `segment` are obsolete.
    */
   segment(segment: StoredSegment, next: StoredSegment | undefined): void {
     if (this.last === undefined) this.#startFrom(segment.header);

@@ -79,14 +79,14 @@ export class ClusterTime {
   /** The current term if this node is the leader and is ready for requests. Otherwise 0. */
   #servedTerm: Term = 0;
   /**
-   * At its last update, the cluster's lease clock showed `#leaseMs`, and this node's monotonic clock showed `#atMs`. Both
-   * are valid only while this node leads and serves requests.
+   * `#leaseMs` is the time on the cluster's lease clock when this node last updated that clock. `#atMs` is the same moment
+   * on this node's monotonic clock. Both are valid only while this node leads and serves requests.
    */
   #leaseMs = 0;
   #atMs = 0;
   /**
-   * The cluster's lease clock keeps running at least until this time (monotonic clock, in ms). This is the cached result of
-   * `#stopsAtMs`.
+   * The cached result of `#stopsAtMs`: the earliest time at which the lease clock may have to pause (monotonic clock, in
+   * ms).
    */
   #runsUntilMs = 0;
   /**
@@ -150,8 +150,8 @@ export class ClusterTime {
   }
 
   /**
-   * Whether `timeMs` is more than `byMs` in the future, on the clock by which leases expire. The comparison with
-   * `#stampedMs`, the time in this leader's last command, is only a fast path: it usually avoids reading the clock.
+   * Whether `timeMs` is more than `byMs` ahead of the lease clock. The first comparison is only a fast path that usually
+   * avoids reading the clock: `#stampedMs` is the timestamp of this leader's last command.
    */
   isAhead(timeMs: number, byMs: number): boolean {
     return timeMs > this.#stampedMs + byMs && timeMs > this.leaseMs + byMs;
@@ -226,8 +226,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also saves it, so that `check` can tell
-   * how long the log has been idle. Call `prepare` first.
+   * Returns the timestamp for the next command, in ms on the cluster's lease clock. Also remembers the timestamp, so that
+   * `check` can tell how long ago this leader last proposed a command. Call `prepare` first.
    */
   nextStampMs(): number {
     this.#stampedMs = Math.floor(this.#leaseMs);
@@ -277,8 +277,8 @@ export class ClusterTime {
   }
 
   /**
-   * Returns the lease time for the next heartbeat, in ms. A new leader repeats the last known time until it serves requests,
-   * because clients cannot renew their leases before that.
+   * Returns the lease time for the next heartbeat, in ms. Until a new leader serves requests, clients cannot renew their
+   * leases. So the lease clock stands still until then, and this method returns the last known lease time.
    */
   #heartbeatMs(): number {
     const { clock, machine, raft } = this.#options;

@@ -18,7 +18,7 @@ import type { Configuration, Index, NodeId } from "../raft/types.ts";
 
 export interface CorruptionCheckOptions {
   readonly nodeId: NodeId;
-  /** The nodes compare the hashes of their states once every this many log entries. 0 turns the comparisons off. */
+  /** The interval, in log entries, at which the nodes compare the hashes of their states. 0 turns the comparisons off. */
   readonly everyEntries: number;
   readonly configuration: () => Configuration;
   readonly tell: (write: (body: ByteWriter) => void) => void;
@@ -26,8 +26,9 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * A node keeps state hashes for at most this many log indexes, and drops the lowest index first. If the node lags so far
- * behind its peers that its own hashes are dropped, it compares nothing until it catches up.
+ * A node keeps state hashes (its own and its peers') for at most this many log indexes, and drops the lowest index first. If
+ * the node lags far behind, its peers' hashes for higher indexes use up this limit. The node's own hashes are then dropped
+ * at once, so it compares nothing until it catches up.
  */
 const checkpointsMax = 64;
 

@@ -118,7 +118,8 @@ export class DriverMeter {
   }
 
   /**
-   * Records that `entryCount` entries were applied since `applyBegins`, and how long that took. Not called for 0 entries.
+   * Records that `entryCount` entries were applied since the call of `applyBegins`, and how long that took. The driver calls
+   * this only if it has applied at least one entry.
    */
   applyEnded(entryCount: number): void {
     this.appliedEntries += entryCount;

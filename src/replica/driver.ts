@@ -153,7 +153,7 @@ export class Driver {
    * this count to limit how much it applies per tick.
    */
   #pressedBytes = 0;
-  /** Whether the driver has tried to apply entries since the last tick of its timer. */
+  /** Whether `#drain`, which applies committed entries, has run since the last tick of the driver's timer. */
   #hasDrained = false;
   /**
    * These two fields detect a stalled store. `#hasWaited` is true if, since the last tick, committed entries had to wait for
@@ -351,9 +351,10 @@ export class Driver {
   };
 
   /**
-   * Runs one Raft tick, even if several are overdue. If the timer is very late, lets the event loop read the sockets before
-   * the tick. This process may have been suspended, and a heartbeat may wait unread in a socket. Ticking first could start a
-   * needless election.
+   * Runs one Raft tick, even if several are overdue.
+   *
+   * If the timer is very late, this process may have been suspended, and a heartbeat may be waiting unread in a socket. So
+   * the tick then waits until the event loop has read the sockets. Otherwise it could start a needless election.
    */
   #onTimer(): void {
     if (this.#isStopped) return;
@@ -505,8 +506,8 @@ export class Driver {
         const isSealed = this.#sealStore(saveSliceSessions + 2 * appliedCount);
         isSaving = !isSealed;
       }
-      // Compute `bytesMax` only after `#sealStore` has replaced a full memtable with an empty one. While the memtable is
-      // full, the number of bytes that may be applied could be 0.
+      // Keep this line after the call of `#sealStore`, which replaces a full memtable with an empty one. While the memtable
+      // is still full, `#applyBytesMax` may return 0.
       const bytesMax = Math.min(this.#applyBytesMax(), isSaving ? savingSliceBytesMax : applySliceBytesMax);
       if (bytesMax === 0) this.#noticeWaiting();
       appliedCount = bytesMax === 0 ? 0 : this.#applySome(bytesMax);

@@ -16,9 +16,9 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * Controls how the leader speeds up when keys expire faster than it deletes them. The delay between expiry and deletion then
- * grows. Once it has grown by 2 * `delayStepMs`, the leader keeps one `expire` command of maximum size in flight. Each
- * further `delayStepMs` adds one more such command. The cost is that these commands slow down the clients' writes.
+ * When keys expire faster than the leader deletes them, the delay between expiry and deletion grows. The leader then speeds
+ * up in steps. When the delay has grown by 2 * `delayStepMs`, it keeps one `expire` command of maximum size in flight; at 3
+ * * `delayStepMs` two commands, and so on. These commands slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /**

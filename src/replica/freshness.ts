@@ -63,16 +63,15 @@ export class Freshness {
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // Skip heartbeats with `commit` 0, which a new leader sends. They do not show how far behind this node is.
-    // In other heartbeats, `commit` can be too low: the leader never sends more than the last index that this node has
-    // acknowledged. A lagging node would then seem up to date. So also use `held`, the highest committed index that is on
-    // the leader's disk.
+    // Skip heartbeats with `commit` 0, which a new leader sends. They do not show how far behind this node is. In other
+    // heartbeats, the leader caps `commit` at the last index that this node has acknowledged. By `commit` alone, a lagging
+    // node would seem up to date. So also use `held`, the highest committed index that is on the leader's disk.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
-    // Set the next catch-up target, unless one is still pending. Once this node has applied the log up to `commit`, its data
-    // counts as up to date as of `atMs`. If every heartbeat raised the target, a node that is always a little behind would
-    // never reach it.
+    // Set the next target: once this node has applied the log up to `commit`, its data counts as up to date at the time
+    // `atMs`. Keep an earlier target that is not reached yet. If every heartbeat raised the target, a node that is always a
+    // little behind would never reach it.
     this.#next ??= { commit: this.#commit, atMs: this.#options.workedAtMs() };
     this.#follow();
   }

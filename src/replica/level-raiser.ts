@@ -12,7 +12,8 @@ export interface ClusterLevelOptions {
   /** The highest feature level to which this server, as the leader, may raise the cluster. */
   readonly levelMax: number;
   /**
-   * The feature level that the cluster had when it was created. On a server that joined the cluster later, this is always 1.
+   * The feature level that the cluster had when it was created. A server that joined later does not know that level, and
+   * uses 1.
    */
   readonly firstLevel: number;
   readonly raft: Pick<Raft, "term" | "isSettled">;
@@ -79,8 +80,8 @@ export class ClusterLevel {
   #obstacleTo(level: number): Obstacle | undefined {
     const { members, supportedBy, levelMax, raft } = this.#options;
     const { list } = members();
-    // Find the members that do not support the feature level `level`. For a member that is not connected, use the supported
-    // level that the list of members records.
+    // Find the members that do not support the feature level `level`. If a member is not connected, take its highest
+    // supported level from the list of members.
     const old = list.filter((member) => (supportedBy(member.nodeId) ?? member.level ?? 1) < level);
     if (old.length > 0) return lasting(`upgrade the members that are too old: ${namesOf(old)}`);
     const away = list.filter(({ nodeId }) => supportedBy(nodeId) === undefined);

@@ -12,8 +12,8 @@ export interface LogCompactionOptions {
    */
   readonly limits: Pick<Limits, "logTailEntries" | "logTailBytes">;
   /**
-   * Returns the index of the oldest snapshot that a member is fetching, or Infinity. The entries after it must stay in
-   * the log, because that member needs them next.
+   * Returns the last log index covered by the oldest snapshot that a member is fetching, or Infinity if there is none. The
+   * entries after that index must stay in the log, because the member needs them next.
    */
   readonly heldIndex: () => Index;
   /** Whether disk usage is near or over the quota. If so, old log entries are no longer kept for lagging followers. */

@@ -110,9 +110,9 @@ export class Quota {
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // Discarded revisions stay on disk until the store compacts its files. Automatic compaction looks only at a sample of
-    // the keys, so it can miss a few large old values. So if revisions were discarded since the last full compaction, run
-    // another one: flush now, and compact in a later call.
+    // Run a full compaction of the store if revisions were discarded since the last one. This takes two calls: the first
+    // flushes the memtable, and a later one starts the compaction. Discarded revisions stay on disk until their files are
+    // compacted. Automatic compaction can miss a few large old values, because it looks only at a sample of the keys.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

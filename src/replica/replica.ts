@@ -45,9 +45,9 @@ import { firstMemtableBytes } from "./replica-limits.ts";
 import { SnapshotFetch } from "./snapshot-fetch.ts";
 
 /**
- * When the Raft log has grown by this many times `memtableBytes` since the last flush, the node flushes the memtable even if
- * it is not full. Log entries can be deleted only after a flush. Commands that store nothing never fill the memtable, so
- * without this limit they could grow the log forever.
+ * When the Raft log has grown by `unsealedMemtables * memtableBytes` bytes since the last flush, the node flushes the
+ * memtable even if it is not full. Log entries can be deleted only after a flush. Commands that store nothing never fill the
+ * memtable, so without this limit they could grow the log forever.
  */
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */

@@ -56,9 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * Decides when a snapshot download is aborted because a new leader offers another snapshot. The current sender may only be
- * slow. So its pending request may take this many times as long as the slowest earlier request. This extra time does not
- * apply if the last request has failed.
+ * How long to wait for the current sender of a snapshot when a new leader offers another snapshot, as a multiple of the
+ * sender's slowest reply so far. This node does not abort the download earlier, because the sender may be slow rather than
+ * dead. The sender does not get this extra time if the last request to it has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */

@@ -90,7 +90,7 @@ export interface LinkOptions {
 export class ByteLink implements SocketHandler {
   /** Optional counters for metrics. The link adds the bytes that it sends and receives to them. */
   traffic: Traffic | undefined = undefined;
-  /** `host:port` of the peer. */
+  /** `host:port` of the other end of the connection. */
   readonly remote: string;
   readonly #clock: Clock;
   readonly #socket: Socket;
@@ -148,7 +148,7 @@ export class ByteLink implements SocketHandler {
   #unreadBytes = 0;
   /** Whether this connection waits in the queue of `#turns`, to read more input in a later turn of the event loop. */
   #isQueued = false;
-  /** Whether reading is suspended, because too many requests are unanswered or the peer does not read its replies. */
+  /** Whether reading is suspended, because too many requests are unanswered or the other side does not read its replies. */
   #isHeldBack = false;
   #isPaused = false;
 

@@ -449,7 +449,10 @@ export class ClientEnd {
     }
   };
 
-  /** Called when a silent connection answers again. Stops dialling a second connection, and sends the waiting calls. */
+  /**
+   * Called when a connection that had stopped answering answers again. Stops dialling its replacement, and sends the waiting
+   * calls.
+   */
   #answersAgain(connection: Connection<undefined>): void {
     this.#stopDialling();
     this.#sendWaiting(connection);
@@ -501,8 +504,8 @@ export class ClientEnd {
   }
 
   /**
-   * Redials immediately after a lost connection. If this dial finds the port closed, the server's process has probably
-   * exited.
+   * Redials immediately after a lost connection. This quickly shows whether the server's process has exited: its port is
+   * then closed.
    */
   #dialAtOnce(now: number): void {
     if (this.#closed !== undefined || this.#options.keepConnected === undefined) return;

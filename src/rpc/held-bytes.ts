@@ -77,7 +77,7 @@ export class HeldBytes {
 }
 
 /**
- * `HeldBytes` sums up the memory that connections free, and triggers a garbage collection each time the sum reaches
- * `freedBytesMax`. Freeing fewer than this many bytes at once does not add to the sum.
+ * The minimum number of bytes that a connection must free at once for `HeldBytes` to count them as garbage. `HeldBytes`
+ * triggers a garbage collection each time it has counted `freedBytesMax` bytes.
  */
 const countedBytesMin = 4096;

@@ -295,9 +295,9 @@ export class Listener<Context = unknown> {
   }
 
   /**
-   * Answers a joining server that asks for this node's peer address, which may differ from its client address. Puts the
-   * address into the reply's `leader` field, and closes the connection. An empty address tells the joining server to use the
-   * address that it has just dialled.
+   * Tells a joining server this node's peer address, which may differ from its client address, and then closes the
+   * connection. The address goes into the reply's `leader` field. An empty address means: use the address that you have just
+   * dialled.
    */
   #locate(connection: Connection<Context>): void {
     const { roles, otherRoleAddress = "", security } = this.#options;

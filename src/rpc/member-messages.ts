@@ -82,7 +82,7 @@ export interface Join {
   readonly address: string;
   /** `host:port` at which the other members reach the node. Absent when it is the same as `address`. */
   readonly peerAddress?: string;
-  /** The highest level (set of commands and formats) that the node supports. Absent for level 1. */
+  /** The highest feature level that the node supports. Absent for level 1. */
   readonly level?: number;
   readonly name?: string;
 }

@@ -15,9 +15,11 @@ export interface PortSecurity {
   /** Peers must prove that they know one of these keys. */
   readonly keys?: ClusterKeys | undefined;
   /**
-   * This server's `host:port` for peers. With a cluster key, a peer's handshake names the address that the peer has dialled,
-   * and this server requires it to equal `address`. This prevents a relay attack: if the peer dials an attacker, the
-   * attacker cannot pose as that peer by forwarding the handshake to this server.
+   * This server's `host:port` for peers. If the cluster uses a cluster key, the handshake of a peer says which address the
+   * peer has dialled. This server refuses the handshake unless that address equals `address`.
+   *
+   * This prevents a relay attack: a peer dials an attacker, and the attacker forwards the peer's handshake to this server in
+   * order to log in as that peer.
    */
   readonly address?: string;
 }

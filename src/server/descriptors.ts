@@ -16,7 +16,7 @@ import {
 
 /** The server refuses to start if its file descriptor limit leaves room for fewer client connections than this. */
 const clientsMin = 4;
-/** The server requires file descriptors for at least this many peers, so that a smaller cluster can grow later. */
+/** The server reserves file descriptors for at least this many peers, even if it has fewer, so that the cluster can grow. */
 const othersMin = 2;
 /**
  * The number of file descriptors reserved for the process itself: standard streams, the event loop, locks, listeners, the

@@ -143,8 +143,8 @@ export class Joining {
     const { servers } = this.#end;
     if (servers !== "" && !this.#isLocating)
       this.#learned = servers.split(" ").flatMap((server) => parseAddress(server) ?? []);
-    // Ignore a redirect to the address that was just asked. A follower can send such a redirect if it now runs at an address
-    // that the leader had before.
+    // Ignore a redirect to the address that was just asked. This can happen if a follower now runs at the leader's old
+    // address: the follower then names its own address as the leader's.
     const asked = formatAddress(this.#asked);
     const leader = named !== undefined && formatAddress(named) !== asked ? named : undefined;
     const next = leader ?? this.#nextServer();

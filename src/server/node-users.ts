@@ -21,7 +21,10 @@ export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" 
   readonly eachClient: EachClient;
 }
 
-/** A node retries its proposal of a new signing key, or of an authentication reset, after this many ms without a result. */
+/**
+ * If a node's proposal of a new signing key or of an authentication reset gets no result within this many ms, the node
+ * retries it.
+ */
 const proposalMs = 2000;
 /**
  * After a change of users or permissions, this node flushes the store (see `#flushChanges`). Each flush creates a file, so

@@ -38,8 +38,8 @@ export class OwnAddress {
   readonly #own: Profile;
   #asking: Joining | undefined;
   /**
-   * The addresses that the members had when this node last warned that they differ from the setting `servers`. Kept so that
-   * the same warning is not logged again.
+   * The members' addresses at the time of the last warning that they differ from the setting `servers`. Prevents the same
+   * warning from being logged twice.
    */
   #loggedMembers = "";
 

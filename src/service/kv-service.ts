@@ -185,8 +185,8 @@ export class KvService {
   }
 
   /**
-   * Proposes the encoded command `owned`, after writing the current time (lease clock) and the sender's identity into its
-   * head. If keys or leases have expired, first proposes a command that deletes them.
+   * Writes the current lease time and the sender's identity into the header of the encoded command `owned`, and proposes the
+   * command. If keys or leases have expired, first proposes a command that deletes them.
    */
   #start(
     caller: Proposer,

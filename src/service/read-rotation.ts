@@ -116,9 +116,8 @@ export class ReadRotation<Read extends Sourced> {
   }
 
   /**
-   * Answers the next few reads of one connection. Returns an estimate of the work done, so that the caller knows when to
-   * check its time limit. In this estimate, the call itself counts 1, each read of a small value counts 1, and a read of a
-   * large value counts `shareReads`.
+   * Answers the next few reads of one connection. Returns the estimated cost, so that the caller knows when to check its
+   * time limit. The cost is 1 for the call, plus 1 for each small value read, plus `shareReads` for a large value.
    */
   #answerShare(queue: ReadQueue<Read>): number {
     const { source, reads } = queue;

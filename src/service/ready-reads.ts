@@ -122,9 +122,8 @@ export class ReadyReads {
   }
 
   /**
-   * Answers a range read with one page. Returns the size that `ReadRotation` counts for this read. Normally that is
-   * Infinity, so that `ReadRotation` serves another connection next. It is 0 if the read has timed out or `#isRefused`
-   * refuses it.
+   * Answers a range read with one page. Normally returns Infinity as the size of the answer, so that `ReadRotation` treats
+   * the read as large and serves another connection next. Returns 0 if the read has timed out or `#isRefused` refuses it.
    */
   #answerPage(read: PageRead): number {
     const { machine, clock, revisionsInUse, time } = this.#options;

@@ -37,8 +37,9 @@ export const snapshotLostMsMax = 3_000;
  */
 export const clientPiecesMax = 64;
 /**
- * Limits the unanswered requests on the connection of a peer that fetches a snapshot. Above this limit, a request for a
- * snapshot piece gets ErrBusy instead of waiting for the rate limit. A real member never sends this many requests.
+ * The maximum number of unanswered requests on the connection of a peer that fetches a snapshot. With more than this, a
+ * request for a snapshot piece gets ErrBusy if it would have to wait for the rate limit. A real member never sends this many
+ * requests.
  */
 export const peerPiecesMax = 4 * snapshotPiecesAheadMax;
 
@@ -63,7 +64,8 @@ export const readTurnMs = 4;
  * Range reads are answered in pages. This time, in ms, limits two things:
  * - how long the service works on one page
  * - how long it keeps starting new pages in one turn of the event loop
- * So range reads take at most about twice this time per turn.
+ *
+ * A page may start just before the second limit ends, so range reads can take up to about twice this time per turn.
  */
 export const pageMs = 1;
 /**

@@ -161,8 +161,8 @@ export class SnapshotRequests {
   }
 
   /**
-   * Called periodically. Closes the snapshots that nobody downloads any more. A request for a fresh snapshot may wait for a
-   * flush of the store. This method answers the request when the flush is done, or when the request's deadline has passed.
+   * Called periodically. Closes the snapshots that nobody downloads any more. Also checks the requests for a fresh snapshot
+   * that wait for a flush of the store. Answers each of them once the flush is done or its deadline has passed.
    */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs();

@@ -29,9 +29,9 @@ export class Waiters<Reply> {
    */
   readonly #byIndex = new Queue<Waiter<Reply>>();
   /**
-   * Maps a client session's name to its pending requests (without retries), sorted by sequence number. When a client retries
-   * a command, `join` finds the original request here. An array that becomes empty is kept for reuse until `takeExpired`
-   * removes it.
+   * Maps a client session's name to its pending requests, sorted by sequence number. Only the first attempt of each request
+   * is listed. When a client retries a command, `join` finds the first attempt here. An array that becomes empty is kept for
+   * reuse until `takeExpired` removes it.
    */
   readonly #bySession = new Map<string, Waiter<Reply>[]>();
   #count = 0;

@@ -39,8 +39,8 @@ function checkLockOut(users: readonly User[], own: string | undefined): void {
   const admins = users.filter(({ roles }) => roles.includes(adminRole));
   // If there is no administrator at all, do not throw: the servers refuse `auth enable` with their own error.
   if (admins.length === 0 || admins.some(({ name, hasPassword }) => hasPassword || name === own)) return;
-  // This error is thrown locally. Its outcome is "done" only because that maps to exit status 1, which is also the status
-  // when the servers refuse `auth enable`.
+  // The outcome "done" normally means that the servers ran the request. Here it serves only to get exit status 1, the same
+  // status as when the servers refuse `auth enable`.
   throw new KVError(
     "done",
     "ErrUsers",

@@ -18,8 +18,8 @@ export interface LoadOptions<Connection> {
 }
 
 /**
- * The results of one benchmark. The latencies also cover failed requests, and the waiting times of requests that were
- * scheduled but never sent.
+ * The results of one benchmark. The latency statistics include failed requests. They also include requests that were
+ * scheduled but never sent: the latency of such a request is the time that it has waited.
  */
 export interface LoadResult extends LatencySummary {
   /** The number of requests that succeeded. */

@@ -90,7 +90,10 @@ export class CertFolder {
     return this.write({ [`${name}.crt`]: cert, [`${name}.key`]: key });
   }
 
-  /** Creates the files in `texts` and prints their paths. Writes nothing if any of them exists. `*.key` gets mode 0600. */
+  /**
+   * Creates files and prints their paths. `texts` maps each file's name to its content. Writes nothing if any of the files
+   * exists. Files named `*.key` get mode 0600.
+   */
   async write(texts: Readonly<Record<string, string>>): Promise<number> {
     try {
       fs.mkdirSync(this.path, { recursive: true });

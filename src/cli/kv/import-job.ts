@@ -39,8 +39,8 @@ export class ImportJob {
   /** The number of keys imported so far. */
   keys = 0;
   /**
-   * The number of keys skipped because they had a lease. An import does not create leases, so if it stored such a key, the
-   * key might never expire.
+   * The number of input keys that were skipped because they have a lease. An import does not create leases, so such a key
+   * would be stored without its lease and might never expire.
    */
   skipped = 0;
   readonly #inFlight: Batch[] = [];

@@ -3,7 +3,10 @@ import { KvraftError } from "../../lib/error.ts";
 import { inputBytesMax } from "../input.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
 
-/** The lines of a command whose quote is not closed yet. The line feeds between them belong to the quoted value. */
+/**
+ * Collects the lines of a multi-line command until its open quote is closed. The line feeds between the lines become part of
+ * the quoted value.
+ */
 export class OpenQuote {
   #mark: string;
   readonly #parts: Bytes[];

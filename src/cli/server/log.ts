@@ -63,8 +63,8 @@ export class ServerLog {
   };
 
   /**
-   * Writes summaries of the lines that the rate limit has suppressed, and turns the rate limit off. Otherwise its timer
-   * could delay the exit of the process.
+   * Writes summaries of the lines that the rate limit has suppressed. Also turns the rate limit off, so that its timer
+   * cannot delay the exit of the process.
    */
   close(): void {
     this.#isClosed = true;

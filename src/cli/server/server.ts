@@ -223,8 +223,8 @@ class StopRequest {
   }
 
   /**
-   * Resolves with the error if stopping the server fails. The caller must exit, so that no half-stopped server keeps
-   * running.
+   * Resolves only if stopping the server fails, and gives the error. The caller must then exit the process, so that no
+   * half-stopped server keeps running.
    */
   get failed(): Promise<KvraftError> {
     return this.#failed.promise;

@@ -98,7 +98,7 @@ class JsonReader {
     return this.#source.at(line, "", () => action.operate(this.#callOf(action, fields, line)));
   }
 
-  /** Converts a statement's JSON fields to arguments and flags, as if it had been written as a line such as `put a 1`. */
+  /** Converts a statement in JSON form to the same arguments and flags that its text form, such as `put a 1`, would give. */
   #callOf(statement: Condition | Action, fields: Fields, line: number): Call {
     const isFlag = (name: string) => statement.flags.some((flag) => flag.name === name);
     const names = statement.names.filter((name) => !isFlag(name));

@@ -52,8 +52,8 @@ export class TransactionSource {
       if (!(error instanceof KvraftError) || error instanceof LineError) throw error;
       if (!(error instanceof UsageError)) throw this.error(line, error.message);
       const { problem, usage = wanted } = error;
-      // Add the correct syntax as a hint. Skip the hint if the message already asks "did you mean ...?". Also skip it if
-      // `usage` is the general form with "<command>".
+      // Add the correct syntax as a hint. Skip the hint if the message already asks "did you mean ...?", or if `usage` names
+      // no specific command, as in "if <command> [arguments]".
       const hint = problem.endsWith("?") || usage.includes("<command>") ? "" : `; wanted: ${usage}`;
       throw this.error(line, problem + hint);
     }

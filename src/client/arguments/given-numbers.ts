@@ -20,7 +20,7 @@ export function checkWhole(what: string, given: number, least: number): number {
   );
 }
 
-/** Returns `given` as a signed number of 64 bits. Throws TypeError when this is not possible. */
+/** Converts `given` to a signed 64-bit integer. Throws TypeError when this is not possible. */
 export function checkI64(given: bigint | number): bigint {
   const number = typeof given === "number" && Number.isSafeInteger(given) ? BigInt(given) : given;
   if (typeof number === "bigint" && BigInt.asIntN(64, number) === number) return number;

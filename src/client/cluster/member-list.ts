@@ -85,8 +85,8 @@ function memberOf(value: unknown): MemberStatus | undefined {
   if (nodeId === undefined || address === undefined || role === undefined) return undefined;
   const isActive = fields.get("active");
   const [match, lag] = [numberOf(fields.get("match")), numberOf(fields.get("lag"))];
-  // A missing `active` field means false if the leader made the list, and unknown if another member made it. Only the
-  // leader's list has `match`.
+  // If `active` is missing, treat it as false in a list from the leader, and as unknown in a list from another member. Use
+  // `match` to tell the two cases apart: only the leader's list has it.
   const isKnown = typeof isActive === "boolean" || match !== undefined;
   const [lagBytes, behind] = [numberOf(fields.get("lagBytes")), textOf(fields.get("behind"))];
   const [name, peerAddress] = [textOf(fields.get("name")), textOf(fields.get("peerAddress"))];

@@ -140,8 +140,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Stores the addresses of the cluster's members. The search for the leader tries them first.
-   * Also keeps the server in use and the servers from the client's options. Disconnects from all others, and forgets them.
+   * Updates the known servers from the addresses of the cluster's members. The search for the leader tries the members
+   * first. The server in use and the servers from the client's options also stay known. All other servers are disconnected
+   * and forgotten.
    */
   learn(addresses: readonly Address[]): void {
     const names = [...new Set(addresses.map(formatAddress))].join(" ");

@@ -8,9 +8,9 @@ import { type LeaseOptions, type Leases, newLeaseId } from "./leases.ts";
 import { Renewals } from "./renewals.ts";
 
 /**
- * The longest time that the request for a new lease (a grant) may take, as a fraction of the lease's time to live. The
- * client counts the time to live from when it sent the request, so after a slow answer the first renewal could come too
- * late. If the request takes longer, the client revokes the lease and requests a new one.
+ * If the request for a new lease (a grant) takes longer than this fraction of the lease's time to live, the client revokes
+ * the lease and requests a new one. The client counts the time to live from when it sent the request, so after a slow answer
+ * the first renewal could come too late.
  */
 const grantShareMax = 0.7;
 /**

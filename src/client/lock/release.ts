@@ -5,10 +5,10 @@ import { changeOf, type SendChange } from "../writes/change.ts";
 import { deleteOf, readRevision, transactionOf } from "../writes/compound-writes.ts";
 
 /**
- * Releases a lock. Succeeds if the lock is already gone.
+ * Releases a lock: revokes its lease and deletes its key. Succeeds if the lock is already gone.
  *
- * Revoking the lease normally deletes the holder's key. But a put may have detached the key from the lease, so this function
- * also deletes the key explicitly.
+ * Revoking the lease normally deletes the key too. The explicit delete is needed because a put may have detached the key
+ * from the lease.
  */
 export async function release(
   send: SendChange,

@@ -2,8 +2,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { nameOfKey } from "../writes/key-turns.ts";
 
 /**
- * A client uses a new key in a lock's queue for its first `newKeysMax` acquisitions of that lock. After that, it reuses its
- * old keys. Deleted keys stay in the servers' history, and each read of the queue must scan past them.
+ * After a client has acquired a lock this many times, it reuses its old keys in the lock's queue instead of creating new
+ * ones. Reuse keeps the queue fast to read: deleted keys stay in the servers' history, and each read must scan past them.
  */
 const newKeysMax = 8;
 /**
@@ -28,8 +28,8 @@ export class SpareKeys {
   }
 
   /**
-   * Puts `key` back into the pool, but only if the client uses the lock `name` often. Call this once after each use of that
-   * lock, when the servers have confirmed that the key's lease has ended.
+   * Counts one use of the lock `name`. From use number `newKeysMax` on, also puts `key` into the pool, if there is room.
+   * Call this once after each use of the lock, when the servers have confirmed that the key's lease has ended.
    */
   add(name: Bytes, key: Bytes): void {
     const [locks, text] = [this.#locks, nameOfKey(name)];

@@ -12,11 +12,11 @@ import { transactionOf } from "../writes/compound-writes.ts";
 
 const grant = { type: "grant", lease: "ffffffffffffffff", ttlMs: ttlMsMin } as const;
 /**
- * The `else` branch of a `whileHeld` write, which runs if the lock is lost. It fails on purpose with `ErrLeaseExists`, by
- * granting the same lease twice.
+ * The `else` branch of a `whileHeld` write. It runs if the lock is lost, and fails on purpose: it grants the same lease
+ * twice, which gives the status `ErrLeaseExists`.
  *
- * An empty branch would give the status OK. After a retry, the client may get only the status, without the rest of the
- * result. It would then think that the write was applied.
+ * The status must show that the lock is lost, because after a retry the client may get only the status, without the rest of
+ * the result. An empty branch would give the status OK, and the client would think that the write was applied.
  */
 const failure = [grant, grant];
 
@@ -29,8 +29,9 @@ export function withLockCondition(send: SendChange): SendChange {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
     const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
     const readInner = (payload: ByteReader, head: AnswerHead) => {
-      // Skip two bytes that `read` does not expect. The caller's transaction ran inside an outer transaction that checks the
-      // lock. The two bytes are the outcome of that check and the status of the inner transaction.
+      // The caller's transaction ran inside an outer transaction that checks the lock. So the result begins with two extra
+      // bytes: the outcome of that check, and the status of the inner transaction. Skip them, because `read` does not expect
+      // them.
       payload.pass(2);
       return read(payload, head);
     };

@@ -5,7 +5,10 @@ import { type ByteReader, DecodeError } from "../../lib/codec.ts";
 import { withRemainingTime } from "../remaining-time.ts";
 import { readKept } from "../writes/kept-value.ts";
 
-/** A key with its value and metadata. A record does not keep a much larger receive buffer in memory. */
+/**
+ * A key with its value and metadata. Keeping a record is cheap: its key and value never keep a much larger receive buffer
+ * from being garbage collected.
+ */
 export class ScannedRecord {
   readonly key: Bytes;
   /** The key's value. With `keysOnly` it is empty, and `created`, `modified` and `count` are 0. */

@@ -35,8 +35,8 @@ export class ConnectionLogin implements CallGate {
    */
   #anonymousAtMs = Number.POSITIVE_INFINITY;
   /**
-   * The calls that were resent after `ErrUnauthenticated` and a new login. This map prevents endless resends. All attempts
-   * of a call use the same `PendingCall` object, so the value (the call's `startedAt`) tells which attempt was resent.
+   * Prevents endless resends after `ErrUnauthenticated` and a new login. Maps each resent call to its `startedAt` time. That
+   * time identifies the attempt that was resent, because all attempts of a call share one `PendingCall` object.
    */
   readonly #repeated = new WeakMap<PendingCall, number>();
 
@@ -102,9 +102,8 @@ export class ConnectionLogin implements CallGate {
       this.#anonymousAtMs = grant?.name === "" ? nowMs : Number.POSITIVE_INFINITY;
       return undefined;
     }
-    // If the reply is malformed, or has a status that makes no sense for a login, return a failure instead of `result`. The
-    // returned value is passed to all calls that wait for this login. They would mistake `result` for the reply to their own
-    // request.
+    // The reply is malformed, or has a status that makes no sense for a login. Return a failure, not `result`: every call
+    // that waits for this login gets the returned value, and would mistake `result` for the reply to its own request.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
     const hasAnother =

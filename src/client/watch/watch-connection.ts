@@ -13,9 +13,8 @@ import { readEventPage, type UpdatePage } from "./watch-event.ts";
 /** At this interval, in ms, the client checks the server that runs its watches: it asks how old the server's data is. */
 const checkEveryMs = 500;
 /**
- * If a server fails this many health checks in a row, the watches move to another server. The limit is a count and not a
- * duration, because the client's own process may be suspended for a while. A healthy server would then seem to have been
- * silent for too long.
+ * If a server fails this many health checks in a row, the watches move to another server. A time limit would not work here:
+ * if the client's own process is suspended for a while, even a healthy server would exceed it.
  */
 const badChecksMax = 3;
 /**

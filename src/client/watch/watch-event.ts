@@ -49,9 +49,9 @@ export interface WatchUpdate {
 }
 
 /**
- * One batch of watch events, with one update per revision. With this page, the server has sent all events up to revision
- * `upTo`. A revision with many events can span several pages. So an update with a revision above `upTo` may be incomplete,
- * and continue in the next page.
+ * One batch of watch events, with one update per revision. Once this page has arrived, the client has received all events up
+ * to revision `upTo`. An update with a revision above `upTo` may be incomplete and continue in the next page, because a
+ * revision with many events can span several pages.
  */
 export interface UpdatePage {
   readonly updates: readonly WatchUpdate[];

@@ -149,8 +149,8 @@ export class ReadThenWrite {
     const operand = record?.modified ?? 0;
     const isSame = { subject: "modified", relation: "equal", keys: key, operand } as const;
     // The transaction has no `else` branch on purpose. Such a branch could return the key's new value after a conflict, but
-    // the value may be large. The servers save only small results for retries. After a lost reply, a retry might then not
-    // find out whether the write happened.
+    // that could make the result too large for the servers to keep for retries. If the reply were then lost, a retry might
+    // not find out whether the write happened.
     const transaction = transactionOf([isSame], operations);
     const read = (payload: ByteReader, { revision }: AnswerHead) => ({
       revision,

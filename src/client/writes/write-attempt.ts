@@ -40,9 +40,9 @@ export interface Write extends Linked<Write> {
 export interface Session {
   readonly name: string;
   /**
-   * When the session began, in ms on the cluster's lease clock. Undefined until the session's first write is encoded. If no
-   * server has reported the time by then, the client uses 0. The leader then refuses the session, and replies with the right
-   * time.
+   * When the session began, in ms on the cluster's lease clock. The client sets it when it encodes the session's first
+   * write. If no server has reported the clock's time by then, the client sets it to 0. The leader then refuses the session,
+   * and includes the current time in its reply.
    */
   bornMs: number | undefined;
   nextSequence: number;

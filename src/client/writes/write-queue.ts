@@ -330,9 +330,8 @@ export class WriteQueue {
   #renew(session: Session, from: number): void {
     if (this.#session === session) this.#session = undefined;
     let first: Write | undefined;
-    // The loop below moves writes to a new session, so they must be sent again. `#unsent` points to the next write to send,
-    // so move it back to the first of these writes. If it has not passed that write yet (`isUnsentBefore`), leave it
-    // unchanged.
+    // The writes that this loop moves to a new session must be sent again. So after the loop, `#unsent` (the next write to
+    // send) goes back to the first moved write, unless `#unsent` is already at or before that write (`isUnsentBefore`).
     let isUnsentBefore = false;
     for (const write of this.#queue) {
       isUnsentBefore ||= first === undefined && write === this.#unsent;

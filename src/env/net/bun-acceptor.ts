@@ -12,8 +12,8 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
 const turnMsMax = 50;
 /**
  * `BunAcceptor` assumes a connection flood if, in one turn of the event loop, it has accepted at least this many connections
- * and has spent more than `turnMsMax`. It then reopens the port, which resets the connections that are still waiting. With
- * the time limit alone, a slow machine would reset ordinary clients.
+ * and has spent more than `turnMsMax`. It then reopens the port, which resets the connections that are still waiting.
+ * Without this minimum count, a slow machine could exceed `turnMsMax` under normal load, and reset ordinary clients.
  */
 const turnConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */

@@ -28,7 +28,10 @@ interface Name {
   readonly waiting: Set<LookupDone>;
 }
 
-/** A DNS cache. Concurrent requests for a name share one lookup. While a refresh is slow, it serves stale addresses. */
+/**
+ * A DNS cache. Concurrent requests for a name share one lookup. If refreshing a name is slow, the cache returns the name's
+ * old addresses.
+ */
 export class HostNames {
   readonly #clock: Clock;
   readonly #start: (host: string) => Lookup;

@@ -51,9 +51,8 @@ export class NodeSocket implements Socket {
   }
 
   /**
-   * Upgrades the connection to TLS. Call it only inside the `accept` callback of `opened`. When that callback returns,
-   * `opened` attaches its event listeners to the current socket. After a later upgrade, the listeners would still be on the
-   * plain TCP socket.
+   * Upgrades the connection to TLS. Call it only inside the `accept` callback of `opened`, because `opened` attaches its
+   * event listeners right after that callback returns. If you upgrade later, the listeners stay on the plain TCP socket.
    */
   startTls(context: TlsContext, host: string, done: (failure?: HandshakeFailure) => void): void {
     const { secureContext, insecureSkipVerify } = context;

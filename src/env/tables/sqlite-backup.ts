@@ -306,8 +306,8 @@ export class SqliteBackupReader {
   }
 
   /**
-   * Checks that the file has exactly the SQL tables of a backup. A crafted file could replace a table with a view whose
-   * query never finishes.
+   * Checks that the file has exactly the SQL tables of a backup. Without this check, a malicious file could contain a view
+   * in place of a table, and reading that view might never finish.
    */
   #checkSchema(): void {
     const found = this.#attempt(() => {
@@ -425,8 +425,8 @@ function removeLeftPart(path: string, status: fs.Stats): void {
     // Delete `path` only if it is still the locked file. Another process may have created a new one there.
     else if (isAt(path, descriptor)) fs.rmSync(path, { force: true });
   } catch (error) {
-    // If `path` no longer leads to the opened file, another process has removed that file, and nothing is left to do. So
-    // ignore the error in that case, unless it is a KvraftError.
+    // Ignore the error if the opened file is no longer at `path`: another process has removed it, so nothing is left to do.
+    // But always rethrow a KvraftError.
     if (isAt(path, descriptor) || error instanceof KvraftError) throw error;
   } finally {
     database?.close(true);

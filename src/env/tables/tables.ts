@@ -26,8 +26,8 @@ export const pageBytes = 4096;
 export const pageBlockBytes = 4056;
 
 /**
- * Returns the largest block size that occupies at most `fileBytes` in a table file. Subtracts SQLite's overhead: 40 bytes
- * for the first page, and 4 for each overflow page.
+ * Returns the size of the largest block that takes at most `fileBytes` bytes in a table file. This is `fileBytes` minus
+ * SQLite's overhead: 40 bytes for the block's first page, and 4 for each further (overflow) page.
  */
 export function blockBytesIn(fileBytes: number): number {
   return fileBytes - (pageBytes - pageBlockBytes) - 4 * (Math.ceil(fileBytes / pageBytes) - 1);
@@ -63,7 +63,8 @@ export interface Table {
    * Returns between 1 and `most` consecutive blocks, starting with block `number`. Faster than reading them one by one. The
    * blocks may share a buffer, so holding on to one can keep all in memory.
    *
-   * `memoryFor` supplies the buffer to read into: one page for each block. By default a new one is allocated.
+   * `memoryFor` supplies the buffer to read into, which takes one SQLite page (`pageBytes`) for each block. By default a new
+   * buffer is allocated.
    */
   blocks(number: number, most: number, memoryFor?: MemoryFor): readonly Bytes[];
   close(): void;

@@ -93,9 +93,9 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
-  // A put that creates the key must get HTTP status 201. This nested transaction only tests whether the key is new. The put
-  // could instead return the key's previous record. But the servers store each result in order to answer retries, and a
-  // result that contains a record may be too large to store.
+  // This nested transaction only tests whether the key is new, because a put that creates the key must get HTTP status 201.
+  // Asking the put for the key's previous record would also tell this. But the servers keep each result to answer retries,
+  // and a result with a record may be too large to keep.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client

@@ -27,7 +27,8 @@ export function isOnePiece(json: unknown): boolean {
 /** Returns a response body that encodes and writes `json` piece by piece, followed by a line feed. */
 export function jsonLineStream({ turns, exchange }: ApiCall, json: object): BodyStream {
   return async (write) => {
-    // Count twice the JSON's size against the memory limit, because the raw keys and values may still be in memory.
+    // Count the JSON's size twice against the memory limit: once for the JSON, and once for the raw keys and values, which
+    // may still be in memory.
     exchange.hold(2 * lengthOf(json));
     const pieces = piecesOf(json);
     for (let isDone = false; !isDone; ) {

@@ -41,7 +41,7 @@ export interface Route {
    * (`connectionShares`). Default: "requests".
    */
   readonly counts?: Counted;
-  /** The kind under which the metrics count a request. Only routes that read or write keys have one. */
+  /** The label under which the metrics count this route's requests. Only routes that read or write keys have one. */
   readonly kind?: "get" | "range" | "put" | "delete" | "propose";
   /** Handles a request to this route. Fails with an HttpError or a KVError. */
   readonly answer: (call: ApiCall) => HttpResponse | Promise<HttpResponse>;

@@ -76,9 +76,9 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // Formats a progress event. After a reconnect, a client resumes from the last id that it received, so an id must never
-    // lie before the start of this stream: the client would get events twice. The id is normally the revision. If a lagging
-    // server reports a revision from before the start, use the start (`firstId`) instead.
+    // Formats a progress event. Its id is normally `revision`. If `revision` is not after the start of this stream, for
+    // example because the server lags, the id is that start (`firstId`). After a reconnect, a client resumes from the last
+    // id that it received, so an earlier id would make it get events twice.
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

@@ -36,8 +36,9 @@ export function consoleFile(
 ): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);
   if (file === undefined) return undefined;
-  // The browser may keep a file only under its own version. During an upgrade, a load balancer can send the page from
-  // one build and the request for its script to another build.
+  // Let the browser cache a file only if the version in the URL (`v=`) is this server's version. During an upgrade, a load
+  // balancer may serve the page from an old server and its script from a new one. The browser must not cache the new script
+  // under the old URL.
   const mayKeep = path !== "/" && query === `v=${version}`;
   const headers = {
     "Cache-Control": mayKeep ? "max-age=31536000, immutable" : "no-store",

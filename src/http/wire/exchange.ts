@@ -124,9 +124,9 @@ export class Exchange {
   }
 
   /**
-   * Writes a large body without copying it. The stream copies new bytes unless its buffer is empty, so this method first
-   * waits until the headers are sent. A copy would keep the body in memory twice, and the memory limit would count it only
-   * once.
+   * Writes a large body without copying it. A copy would keep the body in memory twice, but the memory limit would count it
+   * only once. The stream avoids the copy only if its buffer is empty, so this method first waits until the headers are
+   * sent.
    */
   async #writeLarge(body: Bytes): Promise<void> {
     this.hold(body.length);

@@ -41,8 +41,8 @@ export class HttpListener implements StreamOwner {
   readonly #warnings: RateLimitedLog;
   readonly #bugs: RateLimitedLog;
   /**
-   * How many more garbage collections to force. Each call of `#closeOverdue` forces one. The count is refilled each time the
-   * connections have freed a lot of memory.
+   * How many more garbage collections to force. While it is above 0, each call of `#closeOverdue` forces one. It is reset to
+   * `collections` whenever the connections have released a lot of memory.
    */
   #collections = 0;
   #isClosing = false;

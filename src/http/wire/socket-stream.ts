@@ -20,7 +20,10 @@ export class SocketStream implements SocketHandler, Holder {
   readonly socket: Socket;
   readonly input = new ByteQueue();
   heldBytes = 0;
-  /** When the pending read or write times out, or Infinity if none is pending. `HttpListener` enforces this deadline. */
+  /**
+   * The time at which the pending read or write times out (monotonic ms), or Infinity if none is pending. `HttpListener`
+   * enforces this deadline.
+   */
   deadlineMs = Number.POSITIVE_INFINITY;
   /** When this stream began to wait for the client to send or read data. Infinity while it is not waiting. */
   waitsSinceMs = Number.POSITIVE_INFINITY;

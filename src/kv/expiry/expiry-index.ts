@@ -63,8 +63,8 @@ export class ExpiryIndex {
    * Adds an index row for a key that expires at the wall time `expires`, which is `remainingMs` from now.
    *
    * The row holds the expiry time rounded down, by at most `remainingMs` / 16. Repeated puts of the key then often get the
-   * same time, and share one row. The key's hash shifts the points to which the time is rounded, so that the rows of many
-   * keys do not all get the same time.
+   * same time, and share one row. The rounding uses an offset from the key's hash, so that different keys are not all
+   * rounded to the same time.
    */
   add(key: Bytes, expires: number, remainingMs: number, revision: number): void {
     let [spanBits, spanMs] = [0, 1];

@@ -16,21 +16,21 @@ import {
 } from "./event-row.ts";
 
 /**
- * The maximum number of revisions in one row of events. A row is a batch of events (changes of keys) under one store key.
+ * Events (changes of keys) are stored in batches, called rows, each under one store key. One row holds the events of at most
+ * this many revisions.
  */
 const rowRevisionsMax = 64;
 /**
  * Events are stored in batches, called rows. A new row starts after clients have written about this many bytes of keys and
- * values, or after `rowMsMax` ms. Automatic compaction measures the history's size and age in whole rows, so it would be
- * imprecise if one row covered more. A limit on the row's own size is not enough: a row holds no values, so even a small row
- * can stand for many written bytes.
+ * values, or after `rowMsMax` ms. These limits keep automatic compaction precise, because it measures the history's size and
+ * age in whole rows. Limiting only the row's own size is not enough: a row holds no values, so a small row can describe very
+ * large writes.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
 /**
- * The approximate limit, in bytes, on the encoded size of one row of events. A row with a single event may be larger. A row
- * holds the changed keys, but not their values, so this limit is lower than `rowChangesBytesMax`, which counts the values
- * too.
+ * The approximate limit, in bytes, on the encoded size of one row of events. A row with a single event may be larger. This
+ * limit is lower than `rowChangesBytesMax`, because that one counts keys and values, while a row holds only the keys.
  */
 export const rowBytesMax = 64 * 1024;
 
@@ -81,8 +81,8 @@ export class EventLog {
   /** The number of revisions whose last event is in `#row`. The events of one large revision can span several rows. */
   #revisions = 0;
   /**
-   * The latest revision that has more than one event. Its events may be split across several rows of the store. If a new row
-   * starts with this revision, that row is a continuation, and its `part` number is that of the previous row plus 1.
+   * The latest revision that has more than one event. Used to detect that a revision is split across several rows: if a new
+   * row starts with this revision, it continues the previous row, and gets the next `part` number.
    */
   #unfinished = 0;
   #bytes = 0;

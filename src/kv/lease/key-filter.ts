@@ -1,7 +1,10 @@
 import { hashKey } from "../../leveldb/key-hash.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 
-/** The number of counters in a `KeyFilter`. With 100,000 keys, about 10% of absent keys are false positives. */
+/**
+ * The number of counters in a `KeyFilter`. If the filter holds 100,000 keys, `mayHave` wrongly returns true for about 10% of
+ * all other keys.
+ */
 const counters = 1 << 20;
 /**
  * The maximum of a counter, which has one byte. A counter that reaches this value is never decremented again, because the
@@ -9,7 +12,7 @@ const counters = 1 << 20;
  */
 const countMax = 255;
 
-/** A counting Bloom filter with one hash function: a fast test that a key is not in a set. */
+/** A counting Bloom filter with one hash function. It tells quickly whether a key is certainly absent from a set of keys. */
 export class KeyFilter {
   /** The number of keys in each hash bucket. Allocated when the first key is added. */
   #counts: Uint8Array | undefined;

@@ -207,9 +207,9 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Skip `getRecord` if no key has an expiry, so that old and new builds get the same result. That read counts towards
-    // `readBytesMax`, and old builds never do it, so a transaction could fail on new replicas but succeed on old ones. If
-    // any key has an expiry, the read is safe: expiries need feature level 3, so the cluster has no such old builds left.
+    // Call `getRecord` only if some key has an expiry. The call counts towards `readBytesMax`, and builds without expiries
+    // never make it. So it could make a transaction fail on a new build but succeed on an old one. Once a key has an expiry,
+    // that risk is gone: expiries need feature level 3, so all members run a build that supports them.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 

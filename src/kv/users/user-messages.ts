@@ -20,7 +20,10 @@ export type Credential =
 
 /** The answer to a login. */
 export interface Grant {
-  /** The user's name. While authentication is off, an unknown user stays anonymous, and the name is empty. */
+  /**
+   * The name of the user who has logged in. Empty if the login is anonymous, which happens when authentication is off and
+   * the user does not exist.
+   */
   readonly name: string;
   /** A token with which the client can log in again, on any node. Empty unless this login used a password. */
   readonly token: string;

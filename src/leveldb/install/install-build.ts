@@ -42,8 +42,9 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * The lowest sequence number at which one received version overwrites another. The install fails unless this number is
-   * above the new state's `historyFloor`. Otherwise the sender has sent an old version that no read can see.
+   * For each old version of a key that the install receives, take the sequence number of the write that overwrote it. This
+   * field is the lowest of those numbers. If it is at or below the new state's `historyFloor`, the install fails, because
+   * the sender has sent a version that no read can see.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

@@ -9,9 +9,9 @@ export const directoryKeyBytes = 32;
 const keyWords = directoryKeyBytes / 4;
 
 /**
- * Speeds up the binary search over the leaves of a memtable's index. For each leaf, a single array caches
- * `directoryKeyBytes` bytes of the leaf's first key: the bytes after the common key prefix, padded with zeros. The array
- * fits into the CPU cache, and most comparisons do not have to read the full key.
+ * Speeds up the binary search over the leaves of a memtable's index. It caches a part of each leaf's first key: the
+ * `directoryKeyBytes` bytes after the common key prefix, padded with zeros. All these parts are in one array that fits into
+ * the CPU cache. Most comparisons then do not have to read the full key.
  */
 export class LeafDirectory {
   #words = new Uint32Array(keyWords);

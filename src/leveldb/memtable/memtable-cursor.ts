@@ -106,8 +106,8 @@ export class MemtableCursor implements Cursor {
   }
 
   seek(target: Bytes): void {
-    // Go to the position before all versions of `target`. Newer versions sort first, so search with the highest possible
-    // stamp and sequence number, Infinity.
+    // Go to the position before all versions of `target`. Newer versions sort first, so search for the newest possible one:
+    // pass Infinity as both the stamp (the memtable's write number) and the sequence number.
     this.#go(this.#memtable.index.placeOf(target, Infinity, Infinity));
     this.#settleForward();
   }
@@ -158,8 +158,8 @@ export class MemtableCursor implements Cursor {
   }
 
   /**
-   * Moves to the newest version of the current key that the snapshot can see. The cursor must already be on that version, or
-   * on the newest of all versions of the key. A forward move guarantees this.
+   * Moves to the newest version of the current key that the snapshot can see. Call it only after a forward move. Such a move
+   * ends either on the wanted version, or on the key's newest version, which may be too new for the snapshot.
    */
   #settleForward(): void {
     const address = this.#memtable.index.at(this.#place);

@@ -18,9 +18,9 @@ import type { EntryMemory } from "./memtable-entry.ts";
 const headBytes = 8;
 
 /**
- * A memtable's index in a form that can be posted to the worker thread. A slab is a buffer that holds the entry addresses of
- * several leaves. `leaves` lists the leaves in key order, with three numbers for each: the index of its slab, its position
- * in that slab, and its number of entries.
+ * A memtable's index in a form that can be posted to the worker thread. Each buffer in `slabs` holds the entry addresses of
+ * several leaves of the index. `leaves` lists the leaves in key order, with three numbers per leaf: which slab holds it, its
+ * position in that slab, and its number of entries.
  */
 export interface IndexParts {
   readonly slabs: readonly SharedArrayBuffer[];
@@ -65,8 +65,9 @@ export class MemtableIndex {
   }
 
   /**
-   * Returns the address of the newest version of `key` whose sequence number is at most `sequence`, or -1 if there is none.
-   * A stamp is the number of a write in this memtable: the search also ignores versions with a stamp above `stamp`.
+   * Returns the address of the newest version of `key` whose sequence number is at most `sequence` and whose stamp is at
+   * most `stamp`, or -1 if there is none. A version's stamp is the serial number of the write that added it to this
+   * memtable.
    * Remembers the position where the search ended, for `insertFound` and `replaceFound`.
    */
   find(key: Bytes, stamp: number, sequence: number): number {
@@ -253,8 +254,8 @@ export class MemtableIndex {
    * versions of one key sort newest first. So if the keys are equal, the entry comes first if it has a higher stamp (the
    * memtable's write counter) or a higher sequence number.
    *
-   * The comparison skips the first `from` bytes, which must be equal in both keys. For this requirement, a key shorter than
-   * `from` counts as padded with zeros.
+   * The comparison skips the first `from` bytes. The caller must know that these bytes are equal in both keys, after padding
+   * a key with zeros if it is shorter than `from`.
    */
   #isBefore(address: number, key: Bytes, from: number, stamp: number, sequence: number): boolean {
     const order = this.#memory.compareKey(address, key, from);

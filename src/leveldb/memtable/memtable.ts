@@ -33,8 +33,8 @@ export interface MemtableParts {
 }
 
 /**
- * The size of the pool's memory for indexes, as a fraction of its memory for keys and values (see `MemtablePool`). This
- * fraction suits memtables with small values.
+ * For each byte that `MemtablePool` keeps for keys and values, it keeps this many bytes for indexes. This ratio suits
+ * memtables with small values.
  */
 const leavesPart = 1 / 4;
 
@@ -231,8 +231,8 @@ export class Memtable {
   #isNeeded(address: number, key: Bytes, sequence: number): boolean {
     const { length } = this.#pins;
     if (length > 0 && this.#pins[length - 1]! >= this.memory.stamp(address)) return true;
-    // A read at a past sequence number may need the old version, if the store keeps history for this key. But if both
-    // versions have the same sequence number, every such read sees the new one, and the old one is not needed.
+    // If the store keeps history for this key, a read at a past sequence number may need the old version. Exception: if the
+    // old and the new version have the same sequence number, no such read can see the old one.
     return (
       this.#versioned !== undefined &&
       sequence > this.memory.sequence(address) &&
@@ -241,9 +241,9 @@ export class Memtable {
   }
 
   /**
-   * Returns the key's metadata as it is before a new put at `sequence`: when the key was created (`created`), and how many
-   * versions it has had (`count`). Reads both from the key's previous version, at the address `older`. If that version has
-   * the same `sequence`, it is not counted, because both puts count as one version.
+   * Reads a key's metadata from its previous version, at the address `older`, to prepare a new put at `sequence`. Returns
+   * when the key was created (`created`), and how many versions it had before this put (`count`). A previous version with
+   * the same `sequence` is not counted, because two puts with the same sequence number count as one version.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -170,8 +170,8 @@ export class MergingIterator {
 
   /**
    * Computes when the current key was created (`created`) and how many versions it has had (`count`). One memtable or run
-   * may know only a part of the key's history. So this method starts with `newest`, the values from the newest one that has
-   * the key, and combines them with those from older ones until the result is complete.
+   * may know only a part of the key's history. `newest` holds the values from the newest memtable or run that has the key.
+   * This method combines them with the values from older memtables and runs, until the result is complete.
    */
   #foldOlder(current: Cursor, newest: Life): Life {
     const cursors = this.#openCursors();

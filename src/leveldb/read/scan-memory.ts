@@ -11,7 +11,8 @@ const free: Bytes[] = [];
 
 /**
  * Lends buffers from a pool to one iterator, which reads blocks into them. The buffers return to the pool when the iterator
- * closes. Without the pool, scans would leave tens of megabytes of unused buffers before the garbage collector frees them.
+ * closes. Without the pool, scans would allocate new buffers, and tens of megabytes of them would pile up between garbage
+ * collections.
  */
 export class ScanMemory {
   readonly #taken: Bytes[] = [];

@@ -44,8 +44,8 @@ export interface RepairReport extends Losses {
   /** False if the repair has found no damage, and has changed nothing. */
   readonly isChanged: boolean;
   /**
-   * The new names of the original files that the repair has replaced. The repair only renames these files and leaves their
-   * content unchanged. The store ignores them.
+   * When the repair replaces a file, it keeps the original, unchanged, under a new name. This field lists those new names.
+   * The store ignores these files.
    */
   readonly keptFiles: readonly string[];
   /** The human-readable report. A repair that changes the store also saves it in the store's folder. */

@@ -88,8 +88,8 @@ function repair(env: StoreEnv, folder: string, settings: Settings, log: OwnerLog
   // Without MANIFEST, it is unknown which writes reached the table files, so replay the log from its beginning.
   if (takesLog) rebuild.takeWrites(log.writes(manifest?.sequence ?? 0));
   if (isManifestLost) rebuild.keepNewest();
-  // Collect the files to keep under another name. Under its old name, a table file that the new MANIFEST does not list would
-  // be deleted when the store is next opened. But it may hold rows that this repair could not recover.
+  // List the old files, which `setAside` renames so that they are kept. Otherwise the next `open` would delete each table
+  // file that the new MANIFEST does not list. Such a file may still hold rows that this repair could not recover.
   const used = new Set(filesOf(rebuild.manifest).map(({ number }) => runName(number)));
   const replaced = [
     manifestName,

@@ -13,8 +13,9 @@ export interface AgingBytes {
 }
 
 /**
- * The maximum number of groups in an `AgingCounter`. A group counts the bytes that become garbage within one range of
- * sequence numbers. If there are more groups, the counter joins neighbouring ones.
+ * The maximum number of groups in an `AgingCounter`. A group covers a range of sequence numbers. It counts the bytes that
+ * become garbage when the oldest readable sequence number passes through that range. If there are too many groups, the
+ * counter joins neighbouring ones.
  */
 const groupsMax = 16;
 

@@ -106,7 +106,8 @@ export class BlockBuilder {
     const firstKey = count < this.#count ? this.#keyOf(count) : nextKey;
     if (firstKey !== undefined) this.#index.add(this.#keyOf(count - 1), firstKey);
     const end = this.#endOf(count);
-    // Copy the rows that do not fit into this block, because `#sendPlain` writes its offset table over them.
+    // Save a copy of the rows that are left over for the next block. `#sendPlain` writes this block's offset table into
+    // `#rows` at `end`, which overwrites them.
     const rest = count < this.#count ? this.#rows.slice(end, this.#used) : undefined;
     if (stored < this.#plainBytesOf(count)) this.#sendPacked();
     else this.#sendPlain(count, end);

@@ -79,9 +79,9 @@ export class BlockCache {
   }
 
   /**
-   * Adds the block `rows` to the cache. `page` is the buffer that `admit` returned, and that now holds the block. Passing
-   * `page` allows the cache to reuse that buffer after it evicts the block, which overwrites `rows`. So omit `page` if you
-   * keep using `rows`.
+   * Adds the block `rows` to the cache. `page` is the buffer that `admit` returned, and that now holds the block. If you
+   * pass `page`, the cache may reuse that buffer after it has evicted the block, and the data of `rows` is then overwritten.
+   * So omit `page` if you keep using `rows`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

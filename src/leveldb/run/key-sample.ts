@@ -49,8 +49,8 @@ export function encodeSample(writer: ByteWriter, { hashes, bytes }: KeySample): 
 }
 
 /**
- * Decodes a sample (some keys of a file, with their sizes). Throws DecodeError if the bytes end too early or contain an
- * invalid number.
+ * Decodes a `KeySample`: the hashes of a file's sampled keys, and the size of each key's newest version. Throws DecodeError
+ * if the bytes end too early or contain an invalid number.
  */
 export function decodeSample(reader: ByteReader): KeySample {
   const hashes: number[] = [];

@@ -9,7 +9,8 @@ import type { TableLayout } from "./table-layout.ts";
 import { TableWriter } from "./table-writer.ts";
 
 /**
- * A complete file, and a sample of its keys. The worker uses the samples to estimate how much garbage the store has.
+ * A finished table file, and a sample of its keys. The worker compares the samples of all files to estimate how much of the
+ * store is garbage: if a newer file has the same key, the older version is obsolete.
  */
 export interface BuiltFile {
   readonly file: TableFile;
@@ -19,7 +20,10 @@ export interface BuiltFile {
 export interface RunWriterOptions {
   readonly folder: string;
   readonly nextNumber: () => number;
-  /** The key prefix of temporary rows. The store may discard such a row once it is older than the kept history. */
+  /**
+   * Selects the temporary rows, by the first byte of their key. The store may discard such a row once it is older than the
+   * oldest readable sequence number.
+   */
   readonly dropped: DroppedRows | undefined;
   readonly layout: TableLayout;
   /** Called for each file when it is complete. */

@@ -42,9 +42,9 @@ export class TableWriter {
   #lastSequence = 0;
 
   /**
-   * `number` is the file's number. `dropped` is the key prefix of temporary rows. A merge drops such a row once it is older
-   * than the oldest readable sequence number. The writer counts the bytes of these rows, so that the store can predict how
-   * much space a merge will free.
+   * `number` is the file's number. `dropped` gives the key prefix of temporary rows: rows that a merge drops once they are
+   * older than the oldest readable sequence number. The writer counts their bytes, so that the store can predict how much
+   * space a merge will free.
    */
   constructor(number: number, table: TableBuilder, dropped?: DroppedRows, layout = defaultLayout) {
     this.#builder = new BlockBuilder(layout, (block, end) => this.#addSealed(block, end));

@@ -88,9 +88,10 @@ interface OpenKey {
    */
   readonly floor: number;
   /**
-   * `below[n]` summarizes the key's history in all merge inputs that are older than input n: its creation sequence number
-   * and its number of versions. A record in input n may count only the versions in its own input, so the merge adds the
-   * older ones. Example: a record counts 2 versions, and `below[n]` counts 3. The merge writes the record with the count 5.
+   * `below[n]` holds the key's creation sequence number and its number of versions, over all merge inputs that are older
+   * than input n. The version count in a record sometimes covers only the record's own input. The merge then adds the
+   * versions from the older inputs. Example: a record in input n has the count 2, and `below[n]` has the count 3. The merge
+   * writes the record with the count 5.
    */
   readonly below: (NewestInLayer | undefined)[];
   /**

@@ -45,9 +45,9 @@ export function estimateSpace(manifest: Manifest, samples: ReadonlyMap<number, F
 }
 
 /**
- * Estimates the total size of overwritten rows, in bytes. Used when the key samples are too small for a better estimate.
- * Assumes the worst case, that all runs have the same keys. In that case, all rows outside the largest run are garbage,
- * except the versions that are kept as history.
+ * Estimates the total size of overwritten rows, in bytes. Used when there are too few sampled keys for a better estimate.
+ * Assumes the worst case: all runs have the same keys. Then all rows outside the largest run are garbage, except the
+ * versions that are kept as history.
  */
 function hiddenAtWorst({ runs, historyFloor }: Manifest, samples: ReadonlyMap<number, FileSample>): number {
   let [sum, largest, largestHidden] = [0, 0, 0];

@@ -198,8 +198,8 @@ export class UpkeepThread {
   }
 
   /**
-   * Closes the files, and drops the writes that are not durable. The owner of the store still has these writes in its
-   * log. Returns false if the worker does not stop because its disk hangs.
+   * Closes the files, and drops the writes that are not durable. The owner of the store still has these writes in its log.
+   * Returns false if the worker thread could not be stopped, because it is stuck in a disk operation.
    */
   close(): boolean {
     this.#install?.close();

@@ -45,8 +45,9 @@ const keysPerStepMax = 1_000_000;
  */
 const spaceRatioBusy = 1.5;
 /**
- * While writes are rare, the store merges all runs as soon as its files are larger than this many times the live data. This
- * is lower than `spaceRatioBusy`, because a merge at a quiet time delays few writes.
+ * The limit on space amplification (the size of the store's files divided by the size of the live data) while writes are
+ * rare. Above it, the store merges all runs. The limit is lower than `spaceRatioBusy`, because a merge at a quiet time
+ * delays few writes.
  */
 const spaceRatioResting = 1.1;
 /**
@@ -564,8 +565,8 @@ export class Upkeep implements WorkerService {
 }
 
 /**
- * A merge makes its output files so large that the new run has at most about this many files. This limits the number of open
- * files.
+ * The approximate maximum number of files in a run that a merge writes. A large merge writes larger files instead of more
+ * files. This limits the number of open files.
  */
 const filesPerRun = 64;
 /** Number of merges that may be under way at once. */

@@ -9,9 +9,9 @@ export interface AdmissionOptions extends LifeCheckOptions {
   readonly boots: BootList;
   readonly memory: BootMemory;
   /**
-   * Whether the member `nodeId`, running as process `bootId`, has a version that understands the message `ask-release`. That
-   * message asks the member to stop accepting the old process of a restarted peer. An older version gets `ask-member`
-   * instead, which only asks what the member remembers about that peer.
+   * Whether the member `nodeId`, running as process `bootId`, is new enough to understand the message `ask-release`. That
+   * message asks the member to stop accepting the old process of a restarted peer. A member with an older kvraft version
+   * gets `ask-member` instead, which only asks what the member remembers about that peer.
    */
   readonly mayAskRelease: (nodeId: NodeId, bootId: string) => boolean;
   /** Returns a node's latest boot (process start) as recorded in the replicated state. */

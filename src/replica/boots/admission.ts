@@ -45,9 +45,9 @@ export class Admission {
   }
 
   /**
-   * Like `isAdmitted`, returns whether this node accepts a Raft message from the peer process `bootId`. If so, also clears
-   * `undo`, so that this node's record of that process start (boot) can no longer be undone. Raft may rely on the message,
-   * so the record must stay on disk even if this node refuses the process later.
+   * Returns whether this node accepts a Raft message from the peer process `bootId`, as `isAdmitted` does. If it does, also
+   * makes this node's saved record of that boot (process start) final, by clearing `undo`. Raft may rely on the message, so
+   * the record must stay on disk even if this node refuses the process later.
    */
   counts(nodeId: NodeId, bootId: string): boolean {
     if (!this.isAdmitted(nodeId, bootId)) return false;
@@ -99,11 +99,12 @@ export class Admission {
         return;
       case "ask-member": {
         const { nodeId } = message;
-        // The member `from` asks which boot (process start) of `nodeId` this node remembers. The newest saved boot may
-        // belong to a process on a copied data folder, and this node may still undo it. The original folder lacks that boot,
-        // so reporting it could make `from` refuse the original process. Therefore report the previous boot until `from` has
-        // agreed to the new one in its answer to `ask-release`. If `from` does not understand `ask-release`, always report
-        // the newest boot.
+        // The member `from` asks which boot (process start) of `nodeId` this node remembers. The newest saved boot may come
+        // from a copied data folder, and this node may still undo its record of that boot. The original folder does not list
+        // that boot. So if this node reported it, `from` could refuse the process that runs on the original folder.
+        //
+        // Therefore report the previous boot, until `from` has promised to ignore all processes of `nodeId` except the new
+        // one (in its answer to `ask-release`). If `from` does not understand `ask-release`, always report the newest boot.
         const isOpen =
           this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
         const remembered = isOpen
@@ -128,9 +129,9 @@ export class Admission {
         if (message.answers.length === 0) this.#earlierAnswered(from, bootId);
         break;
       case "member-answer":
-        // This message answers `ask-member`. Ignore it if this node is waiting for the same sender to answer `ask-release`
-        // about the same node. Otherwise `#memberAnswered` would mark the sender as having answered, and end that wait too
-        // early.
+        // `member-answer` is the reply to `ask-member`. Ignore it while this node waits for the sender's reply to
+        // `ask-release` about the same peer. `#memberAnswered` does not distinguish the two replies, and would stop waiting
+        // for the sender too early.
         if (!this.#questions.awaitsRelease(message.nodeId, from))
           this.#memberAnswered(from, bootId, message.nodeId, message.remembered);
         break;
@@ -187,9 +188,10 @@ export class Admission {
   }
 
   /**
-   * Starts to check the next waiting process of the peer `nodeId`. Only one process of a peer is checked at a time, so a
-   * check in progress normally continues. It is replaced only if its process is gone, or if another member has blocked it
-   * for `silenceMs`.
+   * Starts to check the next waiting process of the peer `nodeId`, unless another process of that peer is being checked.
+   * That running check is replaced in only two cases:
+   * - Its process is gone.
+   * - It has been blocked for `silenceMs` by a member that still accepts a different process of the peer.
    */
   #startNext(nodeId: NodeId, node: NodeProcesses): void {
     const { clock, isConnected, silenceMs } = this.#options;
@@ -210,7 +212,10 @@ export class Admission {
     if (admitted === undefined) this.#askFolder(nodeId, node, node.applicant);
   }
 
-  /** Accepts a peer's old process again if it is still connected, and the new process falls silent during its check. */
+  /**
+   * Switches back to a peer's old process if the new process (`applicant`) stops answering while this node checks it. Does
+   * this only if the old process is still connected.
+   */
   #returnToEarlier(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     const { earlier, phase, life } = applicant;
     if (phase === "earlier" || earlier === undefined) return;
@@ -252,9 +257,9 @@ export class Admission {
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
     if (nowMs - heldBy.askedAtMs < askEveryMs) return true;
-    // This node sends the member no `ask-release` while the peer's old process still answers this node's pings. So the last
-    // request may have been sent long ago. In that case, restart the timeout for the member's answer: the member was silent
-    // only because it was not asked.
+    // If this node has not asked the member for longer than `silenceMs`, restart the timeout for its answer: the member was
+    // silent only because it was not asked. This happens because this node sends no `ask-release` while the peer's old
+    // process still answers pings.
     if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
     heldBy.askedAtMs = nowMs;
     const bootId = this.admittedBoot(heldBy.member)?.id;
@@ -290,9 +295,10 @@ export class Admission {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return true;
     const { applicant } = node;
-    // Another member wants to accept the process `bootId`, but this node may be checking a different process of the same
-    // peer (`applicant`). In the phases `sync` and `members`, this node may accept `applicant` at any moment, without asking
-    // that member again. Two processes of one peer would then be accepted. So return false unless `applicant` is gone.
+    // Prevent two members from accepting different processes of one peer. The asking member wants to accept the process
+    // `bootId`, but this node may be checking another one (`applicant`). In the last two phases of that check, `sync` and
+    // `members`, this node may accept `applicant` at any moment, without asking that member again. So in these phases,
+    // return false unless `applicant` is gone.
     if (
       applicant?.start.boot.id !== bootId &&
       (applicant?.phase === "sync" || applicant?.phase === "members")
@@ -358,9 +364,9 @@ export class Admission {
   #heardOfHold(nodeId: NodeId, applicant: Applicant, hold: Hold, isReleased: boolean): void {
     hold.heardAtMs = this.#options.clock.monotonicMs();
     if (isReleased) applicant.heldBy = undefined;
-    // `hold.member` has kept accepting another process with the same node id for more than twice `silenceMs`. A member drops
-    // a process that does not answer for `silenceMs`, so that other process must still be running. Tell the new process to
-    // wait, and report that the node runs twice.
+    // If `hold.member` still accepts another process with this node id after twice `silenceMs`, that process must be
+    // running: members drop a process that is silent for `silenceMs`. So tell the new process to wait, and report that two
+    // processes use the same node id.
     else if (hold.heardAtMs - hold.sinceMs > 2 * this.#options.silenceMs)
       this.#tellToWait(nodeId, applicant, `Node ${hold.member} has admitted the other one`);
   }
@@ -414,9 +420,9 @@ export class Admission {
   }
 
   /**
-   * Asks the peer to confirm that its data folder lists the boots (process starts) in `toProve`. A data folder records each
-   * boot of its node, so a missing boot means that the folder is a copy or was rolled back. Called repeatedly. When all
-   * boots are confirmed, begins the next phase.
+   * Waits until the peer has confirmed that its data folder lists all boots (process starts) in `toProve`. Called
+   * repeatedly: it asks the peer while some boots are unconfirmed, and then begins the next phase. A data folder records
+   * each boot of its node, so a missing boot means that the folder is a copy or was rolled back.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -473,9 +479,9 @@ export class Admission {
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
       if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#questions.remembered(nodeId));
     }
-    // `admitted` is the peer's process that this node has already accepted. Check again whether its data folder was rolled
-    // back, now using `boot` (the peer's last recorded start). Skip this if `boot` is newer than that process: the peer has
-    // then restarted, and its new process is checked when it connects.
+    // Check the peer's already accepted process (`admitted`) again for a rolled-back data folder, now using the peer's last
+    // recorded start (`boot`). Skip the check if `boot` is newer than that process. In that case the peer has restarted, and
+    // its new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.#questions.remembered(nodeId));
   }
@@ -512,8 +518,8 @@ export class Admission {
     // This node now trusts the peer. Ask the peer what it remembers about each other node: the last process start, term and
     // log index. An answer may reveal that the other node's data folder was rolled back.
     //
-    // Skip a node that is not admitted and whose check is not in the phase `members`. `#askMembers` asks about that node
-    // when its check reaches that phase.
+    // Ask only about nodes that are admitted, or whose check has reached the phase `members`. For any other node,
+    // `#askMembers` will ask when its check reaches that phase.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (!this.#questions.ask(nodeId, other) || applicant?.phase !== "members") continue;

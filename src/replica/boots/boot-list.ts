@@ -62,9 +62,9 @@ export class BootList {
   }
 
   /**
-   * Opens the file `boots` and appends a record for this process start, with the random id `id`. Returns when the new
-   * record is durable. Throws KvraftError: IDENTITY when there is no list, FORMAT for an unknown version, and CORRUPTION
-   * for damaged bytes.
+   * Opens the file `boots` and appends a record for this process start, with the random id `id`. Returns when the new record
+   * is durable. Throws KvraftError: IDENTITY when the file is missing, FORMAT for an unknown version, and CORRUPTION for
+   * damaged bytes.
    */
   static begin(disk: Disk, folder: string, id: string): BootList {
     const path = `${folder}/${fileName}`;
@@ -86,8 +86,8 @@ export class BootList {
     this.#file.sync();
     const whole = Math.floor((file.size() - headerBytes) / bootBytes);
     let last = whole;
-    // If a crash left the last record partly written, overwrite it. No other node knows of the process start in that record,
-    // so this is safe: a process contacts other nodes only after its record is durable.
+    // If a crash left the last record partly written, overwrite it. This is safe, because no other node knows of the boot
+    // (process start) in that record: a process contacts other nodes only after its record is durable.
     if (last > 0 && readBoot(file, last) === undefined) last--;
     if (last > 0 && readBoot(file, last) === undefined) throw damaged(path, last);
     this.boot = { number: last + 1, id };

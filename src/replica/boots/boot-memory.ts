@@ -78,8 +78,9 @@ export class BootMemory {
   #write: number;
   #logBatch: number;
   /**
-   * Returns the number of the last synced batch (one write to the Raft log), or 0 until the log is open. This class saves
-   * that number to disk. If the next start does not find that batch in the log, the log has lost writes.
+   * A callback that returns the number of the last synced batch (one write to the Raft log), or 0 until the log is open.
+   * This class saves that number to disk. If that batch is missing from the log after a restart, the node knows that the log
+   * has lost writes.
    */
   #lastBatch: () => number = () => 0;
   /**
@@ -91,9 +92,9 @@ export class BootMemory {
   readonly #failed: (error: Error) => void;
 
   /**
-   * Durably creates the file `admitted`, in which this node remembers its peers' process starts, with no records. Does
-   * nothing if the file exists. Never call this for a node that is already in a cluster. There, a missing file is a sign of
-   * data loss, and a new file would hide it.
+   * Durably creates the file `admitted`, with no records yet. This node remembers its peers' process starts in that file.
+   * Does nothing if the file exists. Never call this for a node that is already in a cluster: if such a node lacks the file,
+   * it has lost data, and a new file would hide the loss.
    */
   static create(disk: Disk, folder: string): void {
     if (disk.exists(`${folder}/${fileName}`)) return;

@@ -43,8 +43,8 @@ export function problemOfStart(start: ProcessStart, remembered: Remembered): Boo
 }
 
 /**
- * Returns the earlier boots (process starts) of a peer that a member remembers. The peer must prove that its data folder
- * lists them. If one is missing, the folder is a copy or was rolled back.
+ * Returns the boots (process starts) of a peer that a member remembers, except the peer's current boot `start`. The peer
+ * must prove that its data folder lists them. If one is missing, the folder is a copy or was rolled back.
  */
 export function bootsToProve(start: ProcessStart, { admitted, replicated }: Remembered): readonly Boot[] {
   const boots: Boot[] = [];
@@ -54,7 +54,10 @@ export function bootsToProve(start: ProcessStart, { admitted, replicated }: Reme
   return boots;
 }
 
-/** Whether the boot (process start) `other` can be in the list of boots of a data folder whose latest boot is `own`. */
+/**
+ * Whether the boot (process start) `other` can belong to the history of a data folder whose latest boot is `own`. It can if
+ * it has a lower number than `own`, or is `own` itself.
+ */
 function mayHold(own: Boot, other: Boot): boolean {
   return other.number < own.number || (other.number === own.number && other.id === own.id);
 }

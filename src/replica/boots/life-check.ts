@@ -36,8 +36,8 @@ export class LifeCheck {
     const { clock, send, isConnected, silenceMs } = this.#options;
     if (!isConnected(this.#nodeId, this.bootId)) return true;
     const waitedMs = clock.monotonicMs() - this.#pingedAtMs;
-    // The process counts as gone if the last ping has had no answer for `silenceMs`. But a ping older than 4 * `silenceMs`
-    // does not show whether the process runs now. Ignore such a ping, and send a new one.
+    // If the last ping is still unanswered after `silenceMs`, the process counts as gone. Exception: after 4 * `silenceMs`,
+    // that ping is too old to show whether the process runs now, so send a new one.
     if (!this.#isAnswered && waitedMs < 4 * silenceMs) return waitedMs >= silenceMs;
     if (waitedMs >= askEveryMs && send(this.#nodeId, this.bootId, { kind: "ask-folder", boots: [] })) {
       this.#isAnswered = false;

@@ -41,8 +41,9 @@ export interface MemberBootsOptions {
 }
 
 /**
- * The maximum size of the sets that record which peers this node has already logged a warning about, or has already sent a
- * refusal to. Without a limit, processes with invented node ids could fill the memory or flood the log.
+ * The maximum size of each of the sets `#refusalNotices`, `#waitNotices` and `#toldProcesses`. These sets keep this node
+ * from repeating a warning or a refusal for the same peer. Without a limit, processes with invented node ids could fill the
+ * memory or flood the log.
  */
 const noticedNodesMax = 16;
 /** The delay in ms before this node disconnects a refused process, so that the process can read the reason. */
@@ -89,8 +90,8 @@ export class MemberBoots {
   #isCondemned = false;
   #ticks = 0;
   /**
-   * The last term in which this node, as leader, has looked for boots (process starts) of members that the replicated state
-   * lacks. A leader does this at least once per term, and proposes the missing boots.
+   * The last term in which this node, as leader, compared the members' latest boots (process starts) with the replicated
+   * state, and proposed the missing ones. A leader does this at least once per term.
    */
   #proposedTerm = 0;
   #isProposalDue = true;
@@ -151,7 +152,7 @@ export class MemberBoots {
 
   /**
    * Called when a peer has accepted a connection from this node. Returns false if the caller must close the connection,
-   * which happens in three cases:
+   * which happens in two cases:
    * - The peer is still forming the cluster.
    * - This node refuses the peer's process, and has already told it so.
    */
@@ -194,11 +195,12 @@ export class MemberBoots {
   // ---- messages ----
 
   /**
-   * Returns true if a received message may be passed to Raft now. Returns false in two cases:
+   * Returns true if a received message may be passed to Raft now. Returns false in three cases:
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
-   * - The message asks for a vote in the term that this process found on its disk. The message is dropped. The data folder
-   *   may be a copy from before a vote in that term. The other members cannot notice that, because they compare only terms.
+   * - The message asks for a vote in the term that this process read from its disk at startup. The message is dropped,
+   *   because this node might vote twice: its data folder may be a copy that was made before it voted in that term. The
+   *   other members cannot detect such a copy, because they compare terms and not votes.
    * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node first
    *   writes the term to disk, and then passes the message to `later`. The saved term lets this node detect a rolled-back
    *   data folder, if the sender ever restarts with a lower term.
@@ -206,9 +208,9 @@ export class MemberBoots {
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
-    // For a pre-vote request, call `isAdmitted` and not `counts`. Both check that this node has accepted the sender's
-    // process, but after `counts` this node can no longer undo its record of that boot. A pre-vote must not have that
-    // effect: nothing relies on it, and a process that waits to be accepted sends pre-votes all the time.
+    // Return early for a pre-vote request, without calling `counts`. Like `isAdmitted`, `counts` checks that this node has
+    // accepted the sender's process. But it also makes this node's record of that process's boot permanent. A pre-vote must
+    // not do that: nothing relies on a pre-vote, and a process that waits to be accepted sends them all the time.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "request-vote" && term === this.start.term) return false;

@@ -4,8 +4,9 @@ import type { Remembered } from "./boot-rules.ts";
 import { type NodeProcesses, noProcesses } from "./node-processes.ts";
 
 /**
- * Members ask each other what they remember of a restarted peer, because one may know more than another. This class sends
- * these questions, notes which answers are missing, and gives this node's own answer. `Admission` acts on the answers.
+ * Asks the other members what they remember about a restarted peer, because they may know more than this node. Also tracks
+ * which members have not answered yet, and provides this node's own answer to the same question. `Admission` acts on the
+ * answers.
  */
 export class MemberQuestions {
   readonly #options: AdmissionOptions;
@@ -17,8 +18,8 @@ export class MemberQuestions {
   }
 
   /**
-   * Returns the last known process start, term and log index of a peer. They are used to detect whether the peer has lost
-   * data.
+   * Returns what this node remembers about a peer: its last boot (process start), term and log index. If the peer restarts
+   * with an older state than this, it has lost data.
    */
   remembered(nodeId: NodeId): Remembered {
     const known = this.#options.memory.of(nodeId);
@@ -31,8 +32,9 @@ export class MemberQuestions {
   }
 
   /**
-   * Like `remembered`, but returns the previously saved boot while this node can still undo its record of the newest boot.
-   * It can do so until it accepts a Raft message from the new process, other than a pre-vote request.
+   * Like `remembered`, but ignores a newly saved boot (process start) of the peer that this node may still undo. In that
+   * case, `admitted` is the boot that was saved before it. An undo is possible until this node accepts a Raft message from
+   * the new process, other than a pre-vote request.
    */
   rememberedBefore(nodeId: NodeId): Remembered {
     const node = this.#nodes.get(nodeId);
@@ -60,9 +62,8 @@ export class MemberQuestions {
   }
 
   /**
-   * Asks again what the members remember about the peer `nodeId`, but only those members that have not answered yet. The
-   * peer has already passed its check. But a member that was unreachable during the check may know that the peer has lost
-   * data.
+   * Repeats the question "What do you remember about the peer `nodeId`?" to the members that have not answered yet. The peer
+   * has already passed its check. But a member that was unreachable during the check may know that the peer has lost data.
    */
   askAgain(nodeId: NodeId, { admitted, unanswered }: NodeProcesses): void {
     const { clock, isConnected } = this.#options;
@@ -70,7 +71,10 @@ export class MemberQuestions {
     for (const [member, dueMs] of unanswered) if (clock.monotonicMs() >= dueMs) this.ask(member, nodeId);
   }
 
-  /** Whether the check of the peer `about` has sent `ask-release` to `member`, and is still in the phase `members`. */
+  /**
+   * Whether this node has asked `member` to stop accepting the old process of the peer `about` (`ask-release`), and still
+   * collects the members' answers about that peer (the phase `members` of the peer's check).
+   */
   awaitsRelease(about: NodeId, member: NodeId): boolean {
     const applicant = this.#nodes.get(about)?.applicant;
     return applicant?.phase === "members" && applicant.askedToRelease.has(member);

@@ -15,8 +15,8 @@ import { LifeCheck, type LifeCheckOptions } from "./life-check.ts";
 export interface Applicant {
   readonly start: ProcessStart;
   /**
-   * The peer's old process, from which this node accepted Raft messages when the check began. Undefined if there was none.
-   * If the new process fails the check, this node accepts the old one again.
+   * The peer's old process, from which this node accepted Raft messages when it began to check the new process. Undefined if
+   * there was none. If the new process fails the check, this node accepts the old one again.
    */
   earlier: ProcessStart | undefined;
   phase: "earlier" | "folder" | "sync" | "members";
@@ -34,20 +34,20 @@ export interface Applicant {
    */
   readonly awaited: Map<NodeId, number>;
   /**
-   * One shared deadline for the answers of all non-members that connect during the check. `awaited` uses it for each of
-   * them. With separate deadlines, new nodes could keep connecting and delay the check for ever.
+   * The deadline for the answers of all non-members that connect while this node checks the new process. They all get this
+   * same value in `awaited`. With separate deadlines, new nodes could keep connecting and delay the check for ever.
    */
   strangersDueMs: number;
   /**
-   * If the check fails, this node uses this data to restore its old record of the peer's boot (process start). Undefined
-   * until the phase `sync`, which overwrites that record with the new boot.
+   * The data for restoring this node's old record of the peer's boot (process start) if the new process fails the check.
+   * Undefined until the phase `sync`, which overwrites that record with the new boot.
    */
   undo: Undo | undefined;
   /** Checks with pings whether this process still runs. Used when another process claims the same node id. */
   readonly life: LifeCheck;
   /**
-   * The members to which this node has sent `ask-release`. That message asks a member to stop accepting the peer's other
-   * processes. A member whose kvraft version is too old for it gets `ask-member` instead, and is not in this set.
+   * The members that this node has asked to stop accepting the peer's other processes, by sending them `ask-release`. A
+   * member that is too old to know that message gets `ask-member` instead, and is not in this set.
    */
   readonly askedToRelease: Set<NodeId>;
   heldBy: Hold | undefined;

@@ -55,8 +55,8 @@ export class DataFolder {
   readonly #report: (line: string) => void;
   #log: Persister | undefined;
   /**
-   * Called when `memory` fails to write its file, in which it keeps the last known process start, term and log index of each
-   * peer.
+   * Called when `BootMemory` fails to write its file. That file holds the last known boot (process start), term and log
+   * index of each peer.
    */
   failed: (error: Error) => void = () => {};
 

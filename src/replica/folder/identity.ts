@@ -81,7 +81,10 @@ const states: readonly (FolderState | undefined)[] = [
   "restoring",
   "prepared",
 ];
-/** The maximum size of the list of servers in `Origin.servers`, in bytes. A hundred long names fit. */
+/**
+ * The maximum size of the text `Origin.servers` (a list of server addresses), in bytes. This is enough for a hundred long
+ * host names.
+ */
 const textBytesMax = 32_768;
 
 export function aloneIdentity(place: number, nodeId: NodeId, origin?: Origin): Identity {

@@ -27,14 +27,11 @@ export interface HistoryCompactionOptions {
   readonly log: (line: string) => void;
 }
 
-/**
- * How often the leader looks for old revisions to discard, as a number of times per `History.leastMs`. That period is one
- * minute, so the leader looks every 5 s.
- */
+/** The leader looks for old revisions to discard this many times per `History.leastMs` (one minute), that is, every 5 s. */
 const looksPerLeast = 12;
 /**
- * While clients still read an old revision, the leader delays discarding it. This is the longest delay, as a multiple of
- * `History.leastMs` (one minute): 10 minutes.
+ * While clients still read an old revision, the leader delays discarding it, by at most this many times `History.leastMs`
+ * (one minute), that is, 10 minutes.
  */
 const heldLeasts = 10;
 /**
@@ -43,8 +40,8 @@ const heldLeasts = 10;
  */
 const heldBytesFactor = 2;
 /**
- * How long a new leader treats all revisions as in use, as a fraction of `History.leastMs` (one minute): 30 s. Until the
- * clients have reconnected, the leader cannot know which revisions they are still reading.
+ * How long a new leader treats all revisions as in use, as a fraction of `History.leastMs`. That setting is one minute, so
+ * this is 30 s. Until the clients have reconnected, the leader cannot know which revisions they are still reading.
  */
 const newLeaderLeasts = 0.5;
 
@@ -68,8 +65,8 @@ export class HistoryCompaction {
   /** The message of the last store error. Used to avoid logging the same error repeatedly. */
   #problem = "";
   /**
-   * The last memtable flush that this class requested. `atMs` is the time of the request. After that flush, the store can
-   * free the disk space of the history before `revision`.
+   * Describes the last memtable flush that this class requested. `atMs` is the time of the request. `revision` was the
+   * oldest readable revision at that time: after the flush, the store can free the disk space of the history before it.
    */
   #sealed = { revision: 0, atMs: Number.NEGATIVE_INFINITY };
 
@@ -80,8 +77,9 @@ export class HistoryCompaction {
   }
 
   /**
-   * Adds to a follower's heartbeat reply the oldest revision that the follower's clients still read. This asks the leader to
-   * keep that revision. Does nothing at feature level 1, where the reply has no such field.
+   * If `message` is a follower's heartbeat reply, sets its `revisionInUse` to the oldest revision that the follower's
+   * clients still read. This asks the leader to keep that revision. Does nothing at feature level 1, where the reply has no
+   * such field.
    */
   stamp(message: Message): void {
     if (message.kind !== "heartbeat-reply" || this.#options.machine.level < historyLevel) return;

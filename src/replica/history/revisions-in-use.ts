@@ -1,8 +1,8 @@
 import type { Clock } from "../../env/clock.ts";
 
 /**
- * The number of equal periods into which `RevisionsInUse` splits `useMs`, the time for which a revision counts as in use
- * after a client has read it. For each period, the class remembers only the lowest revision that was read.
+ * A revision counts as in use for `useMs` ms after a client has read it. `RevisionsInUse` splits that time into this many
+ * equal periods, and remembers only the lowest revision that was read in each period.
  */
 const parts = 8;
 

@@ -58,8 +58,8 @@ export class AddressBook {
   }
 
   /**
-   * Call when a dial to `address` did not reach the member. If `address` is the member's new address, later dials use its
-   * old address from the list of members again. Returns true in that case.
+   * Call when a dial to `address` did not reach the member. If `address` is the member's new address, this method switches
+   * back to the old address from the list of members, and returns true.
    */
   missed(member: Member, address: string): boolean {
     const note = this.#noteOf(member);

@@ -184,8 +184,8 @@ function decodeBody(number: number, reader: ByteReader, envelope: Envelope): Mes
 }
 
 /**
- * Reads the entries that follow `prev`. Throws a DecodeError if an index is missing, if a term is lower than the one
- * before it, or if a term is higher than the sender's. No leader has such a log.
+ * Reads the entries that follow `prev`. Throws a DecodeError if they cannot come from a leader's log: an index is skipped,
+ * an entry has a lower term than the entry before it, or an entry has a higher term than the sender.
  */
 function readEntries(reader: ByteReader, prev: EntryId, envelope: Envelope): Entry[] {
   const count = reader.varint();

@@ -13,9 +13,9 @@ export class ClusterWatch {
   readonly #warn: (line: string) => void;
   #ledTerm = 0;
   /**
-   * When each current outage began, in monotonic ms. The value becomes Infinity once a warning about the outage was logged.
-   * There are two kinds of outage. For an unreachable peer, the map key is that peer. For a missing leader, the map key is
-   * `#replica`.
+   * Maps each current outage to the time when it began, in monotonic ms. The key is the peer that is unreachable, or
+   * `#replica` if this node knows no leader. After a warning about the outage, the time becomes Infinity, so that the
+   * warning is logged only once.
    */
   readonly #absentSinceMs = new WeakMap<object, number>();
 

@@ -49,7 +49,8 @@ export class HashQueue {
   }
 
   /**
-   * Drops the newest job of the address with the most jobs. If several addresses tie, picks the one whose turn comes last.
+   * Drops the newest waiting job of the IP address that has the most waiting jobs. On a tie, picks the address that would be
+   * served last.
    */
   #dropFromLongest(): void {
     const [host, jobs] = [...this.#waiting].reduce((most, each) =>

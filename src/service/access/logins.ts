@@ -105,8 +105,8 @@ export class Logins {
       if (!isCurrent) return done(notCurrent);
       if (!asker.source.isOpen || asker.source.isBacklogged())
         return done({ status: "ErrBusy", text: "The client does not read its replies" });
-      // Accept a client without a login, but refuse one whose login has expired. The request type `users-status` is always
-      // permitted. The type `status` needs a valid login.
+      // Accept a client without a login, but refuse one whose login has expired. To get this result, choose the request type
+      // for the permission check: `users-status` is always permitted, and `status` needs a valid login.
       const problem = service.gate.refusalOf(asker, {
         type: asker.login === undefined ? "users-status" : "status",
       });

@@ -104,9 +104,9 @@ export class PasswordChecks {
           for (const each of later) this.check(each);
         }),
       drop: () => {
-        // The queue is full, so answer "busy". This answer does not count as a failed login, and causes no delay. So also
-        // delete the user's cached digest. Otherwise an attacker could guess passwords at full speed while the queue is
-        // full: a wrong guess would get "busy", and the right one would pass the digest check above.
+        // The queue is full, so answer "busy", and delete the user's cached password digest. If the digest stayed, an
+        // attacker could test passwords while the queue is full: the right one would pass the digest check above, and a
+        // wrong one would get "busy". Nothing would slow the attacker down, because "busy" does not count as a failed login.
         if (user !== undefined) this.#digests.delete(user);
         this.#following.delete(pair);
         for (const each of [attempt, ...later]) each.done(busy);

@@ -113,9 +113,9 @@ export class Joins {
    * folder from replacing the real member.
    */
   #whyNotMoved(member: MemberProgress, profile: Profile): Refusal | undefined {
-    // Find the member's current address. Normally the member has announced it when it connected. The leader itself and a
-    // member that is reconnecting have announced none, although they are active. For them, use the address in the list of
-    // members.
+    // Find the member's current address. Normally that is the address that the member announced when it connected. But an
+    // active member has no announced address if it is the leader itself, or if it is reconnecting. In that case, use its
+    // address from the list of members.
     const announced =
       this.#options.announcedAddress(member.nodeId) ?? (member.active ? peerAddressIn(member) : undefined);
     const address = peerAddressIn(profile);

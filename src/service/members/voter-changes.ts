@@ -61,8 +61,9 @@ export class VoterChanges {
     return (id) => {
       if (id === nodeId) return true;
       const progress = raft.progress.get(id);
-      // Heartbeats are numbered, and `confirmedContext` is the highest number that the member has answered. Test for an
-      // increase, not just a change: the leader resets the number to 0 when the member's process exits.
+      // Check that the member has answered a newer heartbeat. Heartbeats are numbered, and `confirmedContext` is the highest
+      // number that the member has answered. Use `>` and not `!==`, because the leader resets the number to 0 when the
+      // member's process exits.
       return progress?.isHeard === true && progress.confirmedContext > (before.get(id) ?? 0);
     };
   }

@@ -12,9 +12,9 @@ import type { KeptEvent, Watcher } from "./watcher.ts";
 /** While a page of events is built, the time budget is checked once per this many events. */
 const eventsPerLook = 32;
 /**
- * A page (batch of events) that is at least a quarter full ends just before the next revision that is a multiple of this
- * number. This makes the pages of different watchers end at the same revisions, so that the watchers can share later pages.
- * Example: two watchers start at revisions 5 and 20. If both first pages end at 127, both watchers need the same next page.
+ * Aligns the ends of pages (batches of events), so that watchers can share the pages that follow. Once a page is a quarter
+ * full, it ends before the next revision that is a multiple of this number. Example: two watchers start at revisions 5 and
+ * 20. If both first pages end at 127, both watchers need the same next page, which starts at 128.
  */
 const alignedRevisions = 128;
 

@@ -23,9 +23,9 @@ export class SharedPages {
   find(watcher: Watcher, nowMs: number): Step | undefined {
     const kept = this.#steps.get(nameOf(watcher));
     if (kept === undefined || !isSame(kept.selection, watcher.selection)) return undefined;
-    // Do not reuse a page with `isNewest` that is older than `sharedMs`. Such a page is usually small, because it ends at
-    // the event that was the newest when the page was built. A watcher that asks for it this late has fallen behind, and
-    // would never catch up with such small pages.
+    // A page with `isNewest` ends at the event that was the newest when the page was built, so it is usually small. Reuse
+    // such a page for only `sharedMs`. A watcher that asks for it later has fallen behind, and needs larger pages to catch
+    // up.
     return kept.step.isNewest && nowMs - kept.atMs > sharedMs ? undefined : kept.step;
   }
 

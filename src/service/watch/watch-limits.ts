@@ -23,8 +23,8 @@ export const objectBytes = 128;
  */
 export const stretchBytes = 256 * 1024;
 /**
- * The approximate time limit, in ms, for saving old values before the history is compacted. The values are copied to memory,
- * because slow watchers may still need them.
+ * Just before the history is compacted, the server copies the values of recent events into its event cache, because slow
+ * watchers may still need them. This is the approximate time limit for that copying, in ms.
  */
 export const preserveMs = 10;
 /**
@@ -53,7 +53,7 @@ export const sharedBytesMax = 4 * 1024 * 1024;
  * How long, in ms, a cached page that ends with the newest events may be reused for other watchers. This is about enough
  * time to send the page to many watchers.
  *
- * The time is short because such a page is usually small. A watcher that asks later is further behind, and would never catch
- * up with such small pages.
+ * The time is short because such a page usually has few events. A watcher that asks for it later has fallen behind, and
+ * needs larger pages to catch up.
  */
 export const sharedMs = 5;

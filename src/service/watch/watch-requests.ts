@@ -151,8 +151,8 @@ class Notices {
     this.#page = undefined;
     this.#ids = [];
     // If the page of events does not fit into one frame, send an error instead. The watch then stays paused until the client
-    // closes it. `ids` has only one element here: `this.page()` writes such a large page at once, before a second watch can
-    // share it.
+    // closes it. Only one watch, `ids[0]`, needs the error: `this.page()` writes such a large page at once, so no second
+    // watch is added to `ids`.
     if (page.length + noticeHeadBytes > frameBodyBytesMax)
       return this.end(ids[0]!, "ErrTooLarge", tooLargeText);
     const body = this.#begin(noticeType.page, ids.length);

@@ -14,8 +14,8 @@ export interface WatchSink extends Asker {
    */
   page(page: EventPage): void;
   /**
-   * Tells the client which revision the watch has reached, in reply to a progress request (`Watches.askProgress`). The
-   * revision to report is `upTo` of the last page: the service calls `page` right before this method.
+   * Answers a client's progress request (`Watches.askProgress`): tells the client which revision the watch has reached. The
+   * service calls `page` right before this method, and the revision to report is that page's `upTo`.
    */
   progress(): void;
   /** Called when the server refuses or ends the watch. No method of this object is called afterwards. */
@@ -85,7 +85,7 @@ export class Watcher implements Linked<Watcher>, Position {
   isPaused = false;
   /** True once the server has sent the first, empty page, which tells the client that the watch is open. */
   hasBegun = false;
-  /** True if this watcher's last page (batch of events) left no newer event waiting when the page was built. */
+  /** True if the last page of events sent to this watcher brought it up to date, as of the time when the page was built. */
   isCaughtUp = false;
   previous: Watcher | undefined = undefined;
   next: Watcher | undefined = undefined;

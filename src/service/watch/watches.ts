@@ -325,9 +325,9 @@ export class Watches implements HistoryListener {
   }
 
   /**
-   * Ends the pause of all watchers in `#resting`. When many watchers share a key prefix, they pause there for up to
-   * `restMs`, so that their next page (batch of events) is larger. They all resume at the same time, so that they can share
-   * that page.
+   * Resumes all watchers that wait in `#resting`. When many watchers share a key prefix, they wait in that list for up to
+   * `restMs`, so that more events collect for their next page (batch of events). They all resume at the same time, so that
+   * they can share that page.
    */
   readonly #endRest = (): void => {
     this.#rest = undefined;
