@@ -126,6 +126,8 @@ export function quotedBytesMax(bytes: Bytes): number {
  * This is the hot path of long listings, so it allocates nothing and writes each escape as one 32-bit number.
  */
 export function writeQuoted(bytes: Bytes, target: DataView, start: number): number {
+  escapeTable ??= makeEscapeTable();
+  const { escapes, escapeLengths } = escapeTable;
   const isText = isUtf8(bytes);
   let at = start;
   /** The end index of the latest unprintable multi-byte character. All bytes of such a character are escaped. */
@@ -190,15 +192,20 @@ function escapeByte(byte: number): string {
 
 /** The length of the longest escape sequence for one byte, such as `\xff`. */
 const escapeBytesMax = 4;
+let escapeTable: ReturnType<typeof makeEscapeTable> | undefined;
+
 /**
- * A lookup table: for each byte value, the text that stands for it in a quoted string, such as `a`, `\n` or `\xff`. Each
- * text is padded with zeros to 4 bytes, and packed into a big-endian uint32.
+ * Makes a lookup table: for each byte value, the text that stands for it in a quoted string, such as `a`, `\n` or `\xff`.
+ * Each text is padded with zeros to 4 bytes, and packed into a big-endian uint32.
  */
-const escapes = new Uint32Array(256);
-const escapeLengths = Uint8Array.from({ length: 256 }, (_, byte) => {
-  const escaped = toUtf8(byte < 0x80 ? escapeCharacter(String.fromCharCode(byte)) : escapeByte(byte));
-  const padded = new Uint8Array(escapeBytesMax);
-  padded.set(escaped);
-  escapes[byte] = new DataView(padded.buffer).getUint32(0);
-  return escaped.length;
-});
+function makeEscapeTable(): { escapes: Uint32Array; escapeLengths: Uint8Array } {
+  const escapes = new Uint32Array(256);
+  const escapeLengths = Uint8Array.from({ length: 256 }, (_, byte) => {
+    const escaped = toUtf8(byte < 0x80 ? escapeCharacter(String.fromCharCode(byte)) : escapeByte(byte));
+    const padded = new Uint8Array(escapeBytesMax);
+    padded.set(escaped);
+    escapes[byte] = new DataView(padded.buffer).getUint32(0);
+    return escaped.length;
+  });
+  return { escapes, escapeLengths };
+}
