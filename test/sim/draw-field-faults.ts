@@ -39,7 +39,7 @@ function drawLastSilence(prng: Prng): Plan["lastSilence"] {
 export function withLaggards(plan: Plan, prng: Prng): Plan {
   const { machines, clients, faultsMs, limits } = plan;
   const incidents: Incident[] = [];
-  for (let atMs = 1000; atMs < faultsMs - 1000; atMs += 5000)
+  for (let atMs = 300; atMs < faultsMs - 1000; atMs += 3000)
     incidents.push({ atMs, ...drawIncident(prng, "lag-handover", machines.length, clients.length) });
   const logTailEntries = prng.pick([0, 3, 20]);
   const short = { logTailEntries, logTailBytes: 4000, memtableBytes: 600, segmentBytes: 1024 };

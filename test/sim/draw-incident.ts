@@ -71,8 +71,8 @@ export function drawIncident(prng: Prng, kind: IncidentKind, nodes: number, clie
         kind,
         target: lagging!,
         next: next ?? lagging!,
-        forMs: prng.int(800, 3000),
-        takeMs: prng.int(120, 520),
+        forMs: prng.int(250, 1000),
+        takeMs: prng.int(350, 1500),
       };
     }
     case "total-silence":

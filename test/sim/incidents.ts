@@ -530,9 +530,10 @@ export class Incidents {
    */
   #cutOneLink(machine: SimMachine, forMs: number): void {
     const { net, machines, idOf } = this.#world;
-    const [other, third] = machines.filter(
-      (each) => each !== machine && each.isUp && idOf(each) !== undefined,
-    );
+    // The leader comes first: only a leader that cannot reach the original may count the entries of the copy.
+    const [other, third] = machines
+      .filter((each) => each !== machine && each.isUp && idOf(each) !== undefined)
+      .sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
     if (other === undefined || third === undefined || this.#hasCutOneLink) return;
     this.#hasCutOneLink = true;
     net.cut(machine.name, other.name, "hold");
