@@ -7,8 +7,13 @@ STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*)
-TEST := $(BUN) test --timeout 120000
-# No other test runs beside these: they measure time or memory, or use the default ports.
+# A test process is too short for the last tier of the JIT, and shares its processors with other tests. Test files share
+# the code that is loaded and compiled already. The servers of test/e2e run without these variables.
+TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
+# These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
+SEARCHES := test/sim/ \
+	$(patsubst %,test/%.test.ts,history/linearizability leveldb/crash raft/random-cluster raftlog/compaction-crash)
+# Only the searches run beside these: they measure time or memory, or use the default ports.
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
 
 .DEFAULT_GOAL := help
@@ -24,9 +29,10 @@ $(STAMP): package.json package-lock.json
 	@$(BUN) --version >/dev/null 2>&1 || $$(command -v node || command -v bun) node_modules/bun/install.js
 	@touch $@
 
-# Keeps class and function names (--minify alone would not), halves the start-up (--bytecode), and reads no .env and
-# no bunfig.toml of the folder it runs in.
-COMPILE = $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --bytecode --format=esm \
+# Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the folder it runs in.
+# The second line shortens the start-up: no parsing, only the code of the command, and no JIT for code that runs once.
+COMPILE = $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --format=esm \
+	  --bytecode --splitting --compile-jit-policy=8 \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \
 	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts
@@ -72,14 +78,31 @@ uninstall: ## Remove what `make install` has installed; configuration and data s
 release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGETS=linux-x64,linux-arm64, ROOTS=folder
 	@ops/release.sh $(VERSION)
 
-test: check unit e2e ## Everything that must pass: check, unit, e2e
+.PHONY: searches searches-when-idle unit-then-e2e
+NOT_UNIT := test/e2e/ test/chaos/ test/programs/ $(SEARCHES)
+UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
+E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE)) && \
+	$(TEST) --timeout 120000 $(ALONE)
+SEARCH = $(TEST) --timeout 3600000 $(SEARCHES)
 
-unit: $(STAMP) ## Tests of the parts, in process, and the simulator with its canaries
-	$(TEST) --parallel=2 test --path-ignore-patterns 'test/{e2e,chaos,programs}/**'
+test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches
+	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
 
-e2e: dist/kvraft library ## Tests of the built binary and the package: kill -9, damage, the README's commands
-	$(TEST) --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE))
-	$(TEST) $(ALONE)
+unit-then-e2e:
+	$(UNIT)
+	$(E2E)
+
+searches-when-idle:
+	@output=$$(nice -n 19 env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
+
+unit: $(STAMP) ## Tests of the parts, in process
+	$(UNIT)
+
+searches: $(STAMP) ## The simulator with its canaries, and crashes at every step of the log and the store
+	$(SEARCH)
+
+e2e: build ## Tests of the built binary and the package: kill -9, damage, the README's commands
+	$(E2E)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/sim/main.ts

@@ -209,6 +209,8 @@ class Recovery {
   readonly #story: Story;
   readonly #model: StoreModel;
   readonly #seen = new Set<string>();
+  /** The model's content as text, by sequence number. Thousands of images have the same content. */
+  readonly #contents: string[] = [];
   #last: { store: LevelDB; disk: MemoryDisk; work: () => void; where: string } | undefined;
 
   constructor(story: Story) {
@@ -244,7 +246,7 @@ class Recovery {
       store.rest(true);
       work();
       this.#expectContent(store, where);
-      const expected = describeState(this.#model, this.#model.lengthAt(store.sequence));
+      const expected = this.#contentAt(store.sequence);
       expect(describeIterator(iterator), where).toBe(expected);
       expect(describeIterator(store.newIterator({ snapshot })), where).toBe(expected);
       store.releaseSnapshot(snapshot);
@@ -259,15 +261,20 @@ class Recovery {
     const model = this.#model;
     const { sequence } = store;
     const length = model.lengthAt(sequence);
-    expect(describeIterator(store.newIterator()), where).toBe(describeState(model, length));
+    expect(describeIterator(store.newIterator()), where).toBe(this.#contentAt(sequence));
     for (const [key, record] of model.state(length))
       if (!Bun.deepEquals(store.getRecord(key), record)) expect(store.getRecord(key), where).toEqual(record);
     const floor = this.#story.options.versioned === undefined ? sequence : floorOf(store.applied.index);
     expect(store.historyFloor, where).toBe(floor);
     for (let past = floor; past < sequence; past++)
       expect(describeIterator(store.newIterator({ sequence: past })), `${where}, at ${past}`).toBe(
-        describeState(model, model.lengthAt(past)),
+        this.#contentAt(past),
       );
+  }
+
+  #contentAt(sequence: number): string {
+    this.#contents[sequence] ??= describeState(this.#model, this.#model.lengthAt(sequence));
+    return this.#contents[sequence];
   }
 
   /** Checks that no merge is left, and no file that MANIFEST does not name. */

@@ -4,7 +4,7 @@
  * run.
  */
 import { readdirSync } from "node:fs";
-import type { Canary } from "./canary.ts";
+import { canaryNamed } from "./canary.ts";
 
 const names = readdirSync("test/sim/canaries")
   .map((name) => name.replace(/\.ts$/, ""))
@@ -35,7 +35,7 @@ if (isOnlyNew === "1")
 const queue = names.filter((name) => !rows.has(name));
 async function work(): Promise<void> {
   for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
-    const { canary } = (await import(`./canaries/${name}.ts`)) as { readonly canary: Canary };
+    const canary = await canaryNamed(name);
     const results: Awaited<ReturnType<typeof seedsNeeded>>[] = [];
     for (const start of starts) results.push(await seedsNeeded(name, start));
     const needed = results.map(({ seeds }) => (seeds === 0 ? `> ${runsMax}` : String(seeds)));

@@ -40,9 +40,12 @@ export interface Canary {
   readonly runsMax: number;
 }
 
-/** Every later import of the edited files loads the broken code. */
-export function breakCode(canary: Canary): void {
-  const texts = editedTexts(canary);
+export async function canaryNamed(name: string): Promise<Canary> {
+  return (await import(`./canaries/${name}.ts`)).canary;
+}
+
+/** Every later import of one of these paths loads the given text instead of the file. */
+export function loadInstead(texts: ReadonlyMap<string, string>): void {
   plugin({
     name: "canary",
     setup(build) {

@@ -20,11 +20,11 @@ test("the leader stays when links break and come back all the time", async () =>
     ];
     expect([seed, await leadersOf(calmWorld(seed, incidents))]).toEqual([seed, 1]);
   }
-}, 60_000);
+});
 
 test("after the death of a leader there is exactly one new leader", async () => {
   for (let seed = 1; seed <= 3; seed++) {
     const incidents: Incident[] = [{ atMs: 4000, kind: "kill", target: "leader", forMs: 1500 }];
     expect([seed, await leadersOf(calmWorld(seed, incidents))]).toEqual([seed, 2]);
   }
-}, 60_000);
+});

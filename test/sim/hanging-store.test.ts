@@ -45,11 +45,11 @@ test("a leader whose store hangs transfers its leadership, so clients are answer
     // Otherwise the clients had nothing to wait for.
     expect([seed, hangingLeaders]).toEqual([seed, 1]);
   }
-}, 60_000);
+});
 
 test("clients get their answers soon while the store of any one node hangs", () => {
   for (const place of [0, 1, 2]) {
     const { slowestMs } = run(5, place);
     expect([place, slowestMs]).toEqual([place, Math.min(slowestMs, answerMsMax)]);
   }
-}, 60_000);
+});

@@ -72,6 +72,9 @@ async function mustPassPlan(plan: Plan): Promise<Report> {
   );
 }
 
+/** The history of each of the hundred worlds. A later test runs some of them again. */
+const histories = new Map<number, Pick<Report, "fingerprint" | "events">>();
+
 test("a hundred worlds keep what is promised", async () => {
   const kinds = new Set<IncidentKind>();
   const sizes = new Set<number>();
@@ -80,6 +83,7 @@ test("a hundred worlds keep what is promised", async () => {
   const coverage = new CoverageSum();
   for (let seed = 1; seed <= 100; seed++) {
     const report = await mustPass(seed);
+    histories.set(seed, { fingerprint: report.fingerprint, events: report.events });
     for (const { kind } of report.plan.incidents) kinds.add(kind);
     sizes.add(report.plan.machines.length);
     acknowledged += report.acknowledged;
@@ -117,7 +121,7 @@ test("a hundred worlds keep what is promised", async () => {
     expect(coverage.timesOf(name)).toBeGreaterThan(20);
   expect(coverage.timesOf("pastReads")).toBeGreaterThan(50);
   expect(coverage.timesOf("compactedReads")).toBeGreaterThan(20);
-}, 900_000);
+});
 
 /** Runs one world after the other until this event happens. Each of them must pass. */
 async function search(name: keyof Coverage, runsMax: number, world: (seed: number) => Plan): Promise<number> {
@@ -134,12 +138,12 @@ test("a cluster that has lost the data of a majority stops, and gives no wrong a
     isCareless: true,
   });
   expect(await search("hopeless", 40, world)).toBeGreaterThan(0);
-}, 120_000);
+});
 
 test("a log that has grown during the installation of a snapshot continues after it", async () => {
   const world = (seed: number): Plan => withLaggards(drawPlan(seed, { isStandard: true }), new Prng(seed));
   expect(await search("wentOn", 300, world)).toBeGreaterThan(0);
-}, 900_000);
+});
 
 for (const [seed, what] of found)
   test(`seed ${seed}: ${what}`, async () => {
@@ -165,19 +169,19 @@ test("seed 210531681992164: a client of a later version never tries the address 
 test("worlds whose seeds come from this commit keep what is promised", async () => {
   const commit = Bun.spawnSync(["git", "rev-parse", "HEAD"]).stdout.toString().trim();
   const first = seedOf(commit === "" ? "c0ffee" : commit);
-  const endMs = performance.now() + 10_000;
-  for (let seed = first; performance.now() < endMs; seed++) await mustPass(seed);
-}, 60_000);
+  for (let seed = first; seed < first + 10; seed++) await mustPass(seed);
+});
 
 test("one seed gives one history, and another seed gives another history", async () => {
+  const historyOf = async (seed: number) => histories.get(seed) ?? (await mustPass(seed));
   for (const seed of [3, 5, 11]) {
-    const first = await mustPass(seed);
+    const first = await historyOf(seed);
     const second = await mustPass(seed);
     expect(second.fingerprint).toBe(first.fingerprint);
     expect(second.events).toBe(first.events);
   }
-  expect((await mustPass(4)).fingerprint).not.toBe((await mustPass(3)).fingerprint);
-}, 60_000);
+  expect((await historyOf(4)).fingerprint).not.toBe((await historyOf(3)).fingerprint);
+});
 
 test("a failing world is made smaller, and the rest still fails", async () => {
   const needs = (plan: Plan) =>
