@@ -65,9 +65,9 @@ export class BackupReader {
    * Throws CORRUPTION for a row that has an invalid field or is out of order.
    */
   *rows(): Generator<SavedRow> {
-    // Insert the clients' keys (`users`) among the internal rows, in store order. In the store, these keys all begin with
-    // `userByte`, so they belong before the first internal row with a higher first byte. `users` is a generator, so only the
-    // first `yield* users` yields anything.
+    // Yield the clients' keys (`users`) at the right place among the internal rows. In the store, all client keys begin with
+    // `userByte`, so they go just before the first internal row whose first byte is greater. The first `yield* users`
+    // exhausts the generator, so the later ones yield nothing.
     const users = this.#userRows();
     for (const { storeKey, value } of this.#file.otherRows()) {
       if (!(storeKey instanceof Uint8Array && value instanceof Uint8Array && otherPrefixes.has(storeKey[0])))

@@ -5,9 +5,11 @@
  *     row     = keyLength u32, key, valueLength u32, value, created u64, modified u64, count u64      little endian
  *     field   = name "=" value LF                                        text, numbers in decimal digits
  *
- * FORMAT.md says how leases, expiry times and internal rows are encoded as a `row`.
+ * `created` and `modified` are the revisions at which the key was created and last modified. `count` is its number of
+ * versions. FORMAT.md says how leases, expiry times and internal rows are encoded as a `row`. The metadata field `checksum`
+ * itself is not hashed.
  *
- * The fields do not include `checksum` itself. Example: the row "a" = "b", put once at revision 1:
+ * Example: the row "a" = "b", put once at revision 1:
  *
  *     01 00 00 00  61  01 00 00 00  62  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00  01 00 00 00 00 00 00 00
  */

@@ -20,9 +20,9 @@ const chunkBytesMax = 1024 * 1024;
  */
 const revisionsAhead = 2 ** 32;
 /**
- * A restore moves the cluster's lease clock forward by this many ms, so that the new cluster can recognize and refuse client
- * sessions of the old cluster. Each session carries its start time on that clock. That time may be up to `bornAheadMsMax` ms
- * in the future, so the jump must be larger than that.
+ * A restore moves the cluster's lease clock forward by this many ms. The new cluster can then recognize and refuse client
+ * sessions of the old cluster, because they started before the jump. A session's start time may be up to `bornAheadMsMax` ms
+ * ahead of the lease clock, so the jump must be larger than that.
  */
 const clockAheadMs = bornAheadMsMax + 1;
 
@@ -88,9 +88,9 @@ function restoredLease(value: Bytes): Bytes {
 /**
  * Encodes the feature level, revision and clocks of a restored cluster. The cluster's history starts at `revision`.
  *
- * A backup has no client sessions, so the new cluster could not recognize a retry from a client of the old cluster. To avoid
- * applying such a write twice, the new cluster refuses all sessions that began at or before `bornFloorMs`. Its clock starts
- * after `bornFloorMs`, so new sessions are accepted.
+ * A backup has no client sessions, so the new cluster could apply a retried write of the old cluster a second time. To
+ * prevent this, it refuses all sessions that began at or before `bornFloorMs`, a time `bornAheadMsMax` after the backup. Its
+ * lease clock starts after `bornFloorMs`, so it accepts new sessions.
  */
 function restoredMeta({ level, clockMs, expiringKeys }: Backup, revision: number): Bytes {
   const bornFloorMs = clockMs + bornAheadMsMax;

@@ -204,7 +204,8 @@ export class KeyClient {
    * missing key counts as 0.
    *
    * Rejects as `put` does. Also rejects if the value is not such an integer (`ErrNotNumber`), or if the sum does not fit
-   * (`ErrOverflow`). These two errors have the outcome `done`, but the key is unchanged.
+   * (`ErrOverflow`). In these two cases the key is unchanged, but the error's `outcome` is `done`, because the servers ran
+   * the call.
    */
   increment(key: GivenBytes, by: bigint | number = 1, options: WriteOptions = {}): Promise<bigint> {
     return this.#compound.increment(key, by, options);

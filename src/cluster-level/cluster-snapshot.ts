@@ -14,9 +14,9 @@ export class ClusterSnapshot extends Snapshot {
   }
 
   /**
-   * The cluster revision that this snapshot reads. The revision is fetched asynchronously. So the snapshot may include
-   * writes that other clients make after the call of `snapshot()`, until this promise resolves. It never includes writes
-   * issued on this database instance after that call.
+   * The cluster revision that this snapshot reads. The revision is fetched asynchronously after `snapshot()` is called. So
+   * the snapshot may include writes that other clients make before this promise resolves. But it never includes writes that
+   * this database instance issues after `snapshot()`.
    */
   get revision(): Promise<number> {
     return this.#held.revision;

@@ -5,6 +5,8 @@
  *     session := name bytes                                          empty: the command belongs to no session
  *              | name bytes, sequence varint, acknowledged varint, bornMs varint
  *
+ * `CommandHead`, `Author` and `SessionStamp` below explain the fields.
+ *
  * The head always has 26 bytes. The session has no fixed length. The client sends zeros for the four fields from `timeMs` to
  * `permissionRevision`. The leader fills them in before it proposes the command.
  */

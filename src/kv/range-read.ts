@@ -1,6 +1,7 @@
 /**
- * A read of many keys. It is answered in pages. Each page contains the request for the next page, so a server keeps nothing
- * between two pages, and any member can answer the next one.
+ * The wire format of a read of many keys. The client sends a `range-read`, and the server answers with one `page` of the
+ * result. Each page contains the request for the next page, so a server keeps nothing between two pages, and any member can
+ * answer the next request.
  *
  *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts),
  *                   flags u8 (1 reverse, 2 list of keys), revision varint, limit varint, bytesMax varint, range | keys
@@ -9,10 +10,10 @@
  *     row        := 1, key bytes, [record]                    without a record when only keys are read
  *                 | 2, key bytes, revision varint             only if reads = 3: the key was deleted at this revision
  *
- * `revision` in a page is the revision of the state that the page was read from. `next` is the encoded request for the next
- * page. `RangeRead` and `Page` explain the remaining fields.
+ * `reads` selects the kind of result. `revision` in a page is the revision of the state that the page was read from. `next`
+ * is the encoded request for the next page. `RangeRead` and `Page` explain the remaining fields.
  *
- * Example, all records of the present state, in pages of at most 256 KiB: 00 00 00 00 80 80 10 00 00.
+ * Example: a request for all records at the current revision, in pages of at most 256 KiB: 00 00 00 00 80 80 10 00 00.
  */
 import type { Bytes } from "../lib/bytes.ts";
 import { type ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";

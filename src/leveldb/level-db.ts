@@ -408,10 +408,10 @@ export class LevelDB {
   }
 
   /**
-   * Begins to replace the whole content by the state of another store. Pass the rows of that state to the `Install`
-   * that is returned. Until the install has finished, the store works as before. Afterwards, only snapshots and
-   * iterators that were already open can still read the old content. Requires that no other install is under way.
-   * Throws the worker's error if the worker has failed.
+   * Begins an install: replaces this store's whole content with that of another store. Pass the other store's rows to the
+   * returned `Install`. Until the install has finished, this store works as before. Afterwards, only snapshots and iterators
+   * that were already open can read the old content. Only one install may run at a time. If the worker thread has failed,
+   * throws its error.
    */
   beginInstall(hooks: InstallHooks): Install {
     this.#checkOpen();

@@ -1,6 +1,6 @@
 /**
- * MANIFEST names the files of the store and says what they contain. It is never changed in place: a new MANIFEST
- * replaces it. Its format is:
+ * MANIFEST names the files of the store and says what they contain. It is never changed in place: a new MANIFEST replaces
+ * it. Its format is:
  *
  *     manifest = magic[8] format:u16 length:u32 checksum:u32 body[length]
  *     magic    = "kvraftMF"
@@ -20,12 +20,14 @@
  *
  * `isCut` is 1 if `from` is present, and 0 otherwise. The interfaces in this file document the remaining fields.
  *
- * Aging rows are rows that become garbage later, when the history floor rises (run/aging.ts). Only a store with history
- * has them. Version 0.2.0 knows only format 3, so it can still open a store without history. Version 0.3.0 knows formats 3
- * and 4. No server writes format 5.
+ * A packed file has compressed blocks. Aging rows are rows that become garbage when `historyFloor`, the oldest readable
+ * sequence number, rises (run/aging.ts). Only a store with history has them.
  *
- * Magic, format, length and checksum have the same place in every format. So a program can tell a file of a newer
- * format from a damaged file. Example: a new store without runs (next number 1, everything else 0):
+ * kvraft 0.2.0 reads only format 3, which is enough for a store without history. kvraft 0.3.0 reads formats 3 and 4. No
+ * server writes format 5.
+ *
+ * Magic, format, length and checksum have the same place in every format. So a program can tell a file of a newer format
+ * from a damaged file. Example: a new store without runs (next number 1, everything else 0):
  *
  *     6B 76 72 61 66 74 4D 46  03 00  09 00 00 00  CB 12 5A 9D  01 00 00 00 00 00 00 00 00
  */

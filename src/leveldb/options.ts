@@ -45,10 +45,12 @@ export interface LevelDBOptions {
   /** Largest size of the cache for blocks that were read from files, in bytes. Default: 8 MiB. */
   readonly cacheBytesMax?: number | undefined;
   /**
-   * Target size of a table file, in bytes. Large merges and installs write larger files, to keep the file count low.
+   * Target size of a table file, in bytes. Default: an eighth of `memtableBytesMax`, but at most 8 MiB. To keep the number
+   * of files low, the store exceeds this size in a large merge, and when it receives a large copy of another store
+   * (`beginInstall`).
    *
    * A merge writes one file at a time, and removes old files as soon as all their rows are copied. So it needs temporary
-   * disk space for only a few files. Default: an eighth of `memtableBytesMax`, but at most 8 MiB.
+   * disk space for only a few files.
    */
   readonly tableBytesMax?: number | undefined;
   /**

@@ -300,10 +300,10 @@ export function completeInPlace(bytes: Bytes, offset: number): void {
 }
 
 /**
- * Combines a key's metadata from a newer memtable or run with its metadata from an older one. The metadata is `created`, the
- * sequence number that created the key, and `count`, the number of versions since then.
+ * Combines a key's metadata from a newer memtable or run with its metadata from an older one. `created` is the sequence
+ * number of the put that created the key. `count` is the number of versions since then.
  *
- * - If `newer` already counts all puts (`isComplete`), returns `newer`.
+ * - If `newer` already includes all puts since the key was created (`isComplete`), returns `newer`.
  * - If `older` is missing or a tombstone, returns the values of `newer`, marked as complete.
  * - Otherwise takes `created` from `older`, and adds up the counts.
  */

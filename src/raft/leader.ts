@@ -173,8 +173,8 @@ export class Leader {
   /**
    * Advances each follower's retry timer, cancels a leadership transfer that has timed out, and sends due heartbeats.
    *
-   * Also helps reads that still wait for a quorum. The heartbeat that confirms them may have gone to only some followers, so
-   * this method sends it to the others.
+   * If reads are waiting for a quorum to answer a heartbeat, also sends that heartbeat to the followers that have not been
+   * sent it yet.
    */
   tick(): void {
     if (this.#reads.isUnderWay)
@@ -240,9 +240,9 @@ export class Leader {
     const { match } = progress;
     const context = this.#reads.context;
     const held = Math.min(log.durable, log.commit);
-    // Never send a commit index above `match`: a follower that gets a commit index beyond the end of its log concludes that
-    // its disk has lost entries. To avoid such a false alarm, also send 0 until an entry of this term is committed. Only
-    // then is it certain that a quorum shares this leader's log.
+    // If `commit` is beyond the end of the follower's log, the follower concludes that its disk has lost entries. Two rules
+    // prevent a false alarm. First, never send more than `match`. Second, send 0 until an entry of this term is committed,
+    // because only then is it certain that a quorum shares this leader's log.
     const commit = this.hasCommittedInTerm ? Math.min(match, log.commit) : 0;
     progress.sentContext = context;
     progress.sentCommit = commit;

@@ -90,8 +90,8 @@ function problemOfEntries({ entries, term }: AppendEntries, receiver: Receiver):
 /**
  * Returns an error text if a heartbeat's `commit` lies beyond the end of this node's log, otherwise undefined.
  *
- * A leader caps `commit` at the last index that this node has acknowledged. A shorter log therefore means that the sender is
- * not the leader, or that this node's disk has lost synced entries.
+ * A leader never sends a `commit` above the last index that this node has acknowledged. So if the log ends before `commit`,
+ * either the sender is not the leader, or this node's disk has lost synced entries.
  */
 function problemOfCommit(commit: Index, log: RaftLog): string | undefined {
   if (commit <= log.lastIndex) return undefined;

@@ -65,8 +65,9 @@ export class LogMap {
   /**
    * Appends a segment file to the log, and drops the existing entries from `header.firstIndex` on.
    *
-   * `header.afterBatch` is the number of the last valid batch (log write) in the old segments. Their later batches are
-   * obsolete. This method removes the old segments that hold only obsolete batches, and returns them.
+   * Each write to the log is a numbered batch. The new segment continues the log after batch `header.afterBatch`, so batches
+   * with higher numbers in the old segments are obsolete. This method removes the old segments that hold only obsolete
+   * batches, and returns them.
    */
   beginSegment(segment: StoredSegment): StoredSegment[] {
     const { firstIndex, previousTerm, afterBatch } = segment.header;

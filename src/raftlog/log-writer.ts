@@ -117,11 +117,14 @@ export class LogWriter {
   }
 
   /**
-   * Creates a segment file, and blocks until it is durable. The caller must have prepared the file's first batch (log write)
-   * with `startBatch`. That batch gets the number `number + 1`.
+   * Writes the batch (log write) that the caller has prepared with `startBatch` into a new segment file. Blocks until the
+   * file is durable.
    *
-   * `afterBatch` and `link` identify the previous batch in the log: `afterBatch` is its number, and `link` is its header
-   * checksum.
+   * - `number` is the highest batch number used so far. The new batch gets `number + 1`.
+   * - `afterBatch` is the batch after which the new one continues the log, and `link` is that batch's header checksum. Both
+   *   are 0 if the log starts with the new batch.
+   *
+   * Example: to replace batch 6 with a copy, pass `number` 6 and `afterBatch` 5. Batch 7 then follows batch 5.
    */
   begin(start: SegmentStart, number: number, afterBatch: number, link: number): BatchPlace {
     this.#number = number;

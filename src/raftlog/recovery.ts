@@ -112,8 +112,8 @@ export function readSegment(disk: Disk, folder: string, name: string, owner: Log
 /**
  * Returns the segment files that make up the current log, and adds the paths of the others to `obsoletePaths`.
  *
- * A newer segment can replace older ones. Example: if it continues the log after batch 5 (`afterBatch` is 5), every older
- * segment that begins with batch 6 or later is obsolete.
+ * A newer segment can replace older ones. Its header names the batch (log write) after which it continues the log:
+ * `afterBatch`. Example: if `afterBatch` is 5, every older segment that begins with batch 6 or later is obsolete.
  */
 export function chainOf(segments: readonly StoredSegment[], obsoletePaths: string[]): StoredSegment[] {
   const chain: StoredSegment[] = [];

@@ -17,9 +17,9 @@ function zerosOf(length: number): Bytes {
 }
 
 /**
- * Appends batches to the newest segment file. Preallocates space by writing zeros ahead of the batches, because a sync is
- * faster if the file size has not changed. If a batch would reach into the part where zeros are still being written, it
- * waits for that write. The file's layout:
+ * Appends batches to the newest segment file. Preallocates space by writing zeros after the last batch, because a sync is
+ * faster if the file size has not changed. If a new batch would overlap zeros that are still being written, the batch waits
+ * until they are written. The file's layout:
  *
  *     header, batches | zeros, durable | zeros being written |
  *                 #position        #filledTo            #fillingTo

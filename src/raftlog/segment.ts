@@ -6,16 +6,17 @@
  *     header       = magic format raftGroup clusterId nodeId firstBatch afterBatch link
  *                    firstIndex previousTerm term hasVote vote commit 00* crc             4096 bytes
  *     magic        = 4 bytes D7 6B 67 73
- *     format       = u16, 2. Format 1 has the same layout. The number 2 locks out old releases, which cannot read a
- *                    compacted log
+ *     format       = u16, 2. Format 1 has the same layout. The number was raised so that old releases refuse the file,
+ *                    because they cannot read a compacted log
  *     raftGroup    = u16, 0
  *     clusterId, nodeId = id
  *     firstBatch   = u53, the number of the first batch in this segment
- *     afterBatch   = u53, the batch after which this segment continues the log; 0 if this segment replaces all older ones
- *     link         = u32, the headerCrc of batch afterBatch; 0 when there is none
+ *     afterBatch   = u53, the number of the last valid batch before this segment. Later batches in older segments are
+ *                    obsolete. 0 if this segment replaces all older ones
+ *     link         = u32, the header checksum (headerCrc) of the batch with the number afterBatch; 0 when there is none
  *     firstIndex   = u53, the index of the first entry in this segment, even if that entry is not written yet
  *     previousTerm = u53, the term of the entry before firstIndex
- *     term, hasVote:u8, vote:id, commit = the hard state after batch afterBatch; term and commit are u53
+ *     term, hasVote:u8, vote:id, commit = the hard state when this segment began; term and commit are u53
  *     crc          = u32, CRC-32 of the 4092 bytes before it
  *
  * The file name is `<firstIndex>-<firstBatch>.log`, with 20 digits for each number. Segments are ordered by their batch
@@ -30,7 +31,7 @@
  *
  *     D7 6B 67 73   02 00   00 00   00 00 00 00 00 00 00 C1   00 00 00 00 00 00 00 A1   magic ... nodeId
  *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   00 00 00 00                   batch 1 after 0, link 0
- *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   then zeros                    firstIndex 1, previous term 0
+ *     01 00 00 00 00 00 00 00   00 00 00 00 00 00 00 00   then zeros                    firstIndex 1, previousTerm 0
  */
 import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { crc32 } from "../lib/checksum.ts";

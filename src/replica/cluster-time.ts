@@ -205,8 +205,8 @@ export class ClusterTime {
    * Brings the cluster's clocks up to date for the next command. Call this before each proposal, and propose only if it
    * returns true.
    *
-   * Returns false if this node is not a leader that serves requests. If the cluster's wall time needs a correction, this
-   * method first proposes a `clock` command. It also returns false if that proposal fails.
+   * If the cluster's wall time needs a correction, this method proposes a `clock` command. Returns false if that proposal
+   * fails, or if this node is not a leader that serves requests.
    */
   prepare(): boolean {
     this.#follow(this.#options.clock.monotonicMs());
@@ -266,8 +266,8 @@ export class ClusterTime {
     if (applied > this.#applied || applied === last.index) this.#progressAtMs = nowMs;
     this.#applied = applied;
     // Propose no `clock` command while the lease clock is paused. The cluster's wall time is the lease clock plus an offset,
-    // so it is paused too, and falls behind real time. A corrected offset would soon be wrong again, so every call would add
-    // another `clock` command to the log.
+    // so it is paused too, and falls behind real time. A `clock` command would correct the offset, but the wall time would
+    // fall behind again, and the code below would keep adding such commands to the log.
     if (!this.isRunning) return;
     const everyMs = this.#options.machine.leases.size > 0 ? leasedClockEntryEveryMs : clockEntryEveryMs;
     if (this.#isOffsetDue || this.#leaseMs - this.#stampedMs >= everyMs) return this.#proposeOffset();

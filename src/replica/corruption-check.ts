@@ -26,9 +26,9 @@ export interface CorruptionCheckOptions {
 }
 
 /**
- * A node keeps state hashes (its own and its peers') for at most this many log indexes, and drops the lowest index first. If
- * the node lags far behind, its peers' hashes for higher indexes use up this limit. The node's own hashes are then dropped
- * at once, so it compares nothing until it catches up.
+ * The maximum number of log indexes for which a node keeps state hashes (its own and its peers'). Above this limit, it drops
+ * the hashes of the lowest index. A node that lags far behind therefore compares nothing until it catches up: its peers'
+ * hashes for higher indexes fill all places, and its own hashes are dropped at once.
  */
 const checkpointsMax = 64;
 

@@ -16,9 +16,9 @@ const usualCount = 256;
  */
 const backlogCountPerMs = 80;
 /**
- * When keys expire faster than the leader deletes them, the delay between expiry and deletion grows. The leader then speeds
- * up in steps. When the delay has grown by 2 * `delayStepMs`, it keeps one `expire` command of maximum size in flight; at 3
- * * `delayStepMs` two commands, and so on. These commands slow down the clients' writes.
+ * Controls how the leader speeds up when keys expire faster than it deletes them. It watches the delay between a key's
+ * expiry and its deletion. If that delay has grown by 2 steps of this many ms, the leader keeps one `expire` command of
+ * maximum size in flight. Each further step adds one more command. These commands slow down the clients' writes.
  */
 const delayStepMs = 1_000;
 /**

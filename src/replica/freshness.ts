@@ -15,9 +15,9 @@ export interface FreshnessOptions {
   /** Returns the time (monotonic clock, in ms) at which this leader last had replies from a quorum. */
   readonly quorumAtMs: () => number;
   /**
-   * Returns the time to record as a heartbeat's arrival time (monotonic clock, in ms). Normally this is the current time.
-   * Right after this process was suspended, it is the time of the last Raft tick. Otherwise an old heartbeat that arrived
-   * during the suspension would look new.
+   * Returns the time to record as a heartbeat's arrival time (monotonic clock, in ms). Normally this is the current time. If
+   * this process has just resumed from a suspension, returns the time of the last Raft tick instead. A heartbeat may have
+   * waited unread during the suspension, and the current time would make it look new.
    */
   readonly workedAtMs: () => number;
 }
@@ -63,9 +63,10 @@ export class Freshness {
   /** Records the leader's commit index. Called for each valid message received from the current leader. */
   heard(message: Message): void {
     if (message.kind === "append-entries") this.#commit = Math.max(this.#commit, message.commit);
-    // Skip heartbeats with `commit` 0, which a new leader sends. They do not show how far behind this node is. In other
-    // heartbeats, the leader caps `commit` at the last index that this node has acknowledged. By `commit` alone, a lagging
-    // node would seem up to date. So also use `held`, the highest committed index that is on the leader's disk.
+    // Take the leader's commit index from a heartbeat. `commit` alone would make a lagging node seem up to date, because the
+    // leader caps it at the last index that this node has acknowledged. So also use `held`, the highest committed index on
+    // the leader's disk. Skip heartbeats with `commit` 0, which a new leader sends: they do not show how far behind this
+    // node is.
     if (message.kind !== "heartbeat" || message.commit === 0) return;
     this.#commit = Math.max(this.#commit, message.commit, message.held ?? 0);
     this.#follow();
@@ -77,9 +78,9 @@ export class Freshness {
   }
 
   /**
-   * The time at which a quorum last replied to this leader, in monotonic ms. Right after this process was suspended, the
-   * result is no later than the last tick before the suspension (`workedAtMs`). The reason: replies that arrive during a
-   * suspension are read late, so they look newer than they are.
+   * The time at which a quorum last replied to this leader, in monotonic ms. Replies that arrive while this process is
+   * suspended are read late, so they look newer than they are. Right after a suspension, the result is therefore capped at
+   * the time of the last Raft tick before the suspension (`workedAtMs`).
    */
   get #ledAtMs(): number {
     return Math.min(this.#options.quorumAtMs(), this.#options.workedAtMs());

@@ -110,9 +110,9 @@ export class Quota {
     if (store.isCompacting)
       this.#restsUntilMs = Math.max(this.#restsUntilMs, nowMs) + freeEveryMs / mergeShare;
     if (!this.staysExceeded || nowMs < this.#restsUntilMs) return;
-    // Run a full compaction of the store if revisions were discarded since the last one. This takes two calls: the first
-    // flushes the memtable, and a later one starts the compaction. Discarded revisions stay on disk until their files are
-    // compacted. Automatic compaction can miss a few large old values, because it looks only at a sample of the keys.
+    // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
+    // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
+    // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.
     if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;

@@ -56,9 +56,9 @@ const retryMs = 200;
 const pauseMsMin = 200;
 const pauseMsMax = 10_000;
 /**
- * How long to wait for the current sender of a snapshot when a new leader offers another snapshot, as a multiple of the
- * sender's slowest reply so far. This node does not abort the download earlier, because the sender may be slow rather than
- * dead. The sender does not get this extra time if the last request to it has failed.
+ * When a new leader offers a snapshot during a download, this node aborts the download only if the current sender seems
+ * dead. A sender may just be slow, so this node waits for its reply at least this many times as long as its slowest reply
+ * took. The sender does not get this extra time if the last request to it has failed.
  */
 const slowPieces = 4;
 /** Milliseconds between two log lines about the progress of a snapshot transfer. */

@@ -42,8 +42,8 @@ export interface LinkOwner {
   /**
    * Called with received bytes. The implementation may keep them without copying. One message may arrive over several calls.
    *
-   * Returns the bytes that it has not processed. They are passed in again in a later turn of the event loop. It may leave
-   * bytes unprocessed only after `ByteLink.mayReadOn` has returned false.
+   * The implementation must process all bytes, unless `ByteLink.mayReadOn` returns false. It returns the unprocessed bytes,
+   * and the link passes them to `read` again in a later turn of the event loop.
    */
   read(bytes: Bytes): Bytes;
   /** The bytes of memory that the owner uses for a message that has only partly arrived. */
@@ -84,8 +84,8 @@ export interface LinkOptions {
  * send the messages. The link keeps what the socket cannot take yet, and sends it later.
  *
  * Input: the link passes received bytes to its `LinkOwner`, which calls `requestArrived` for each request. To throttle
- * input, pass a `ReadTurns` to `countIn`. The link then reads a limited amount per turn, and nothing while too many requests
- * are unanswered.
+ * input, call `countIn` with a `ReadTurns` (a read budget per event loop turn). The link then stays within that budget, and
+ * stops reading while too many requests are unanswered.
  */
 export class ByteLink implements SocketHandler {
   /** Optional counters for metrics. The link adds the bytes that it sends and receives to them. */

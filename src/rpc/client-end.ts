@@ -72,9 +72,10 @@ export type DialFailure = Extract<DialOutcome<unknown>, { ok: false }>;
  * A client's connection to one address. It reconnects automatically. Each call gets a result: the reply, or the reason why
  * there is none. All calls of one turn of the event loop are sent in one write.
  *
- * The ClientEnd checks the connection while a call waits, or always with `keepConnected`. If a check finds no sign of life,
- * it sends a ping. If the pings get no answer, the connection is "silent". The ClientEnd then dials a second connection, and
- * keeps the one that answers first. Meanwhile, new calls wait for the dial.
+ * While a call waits for its reply, the ClientEnd periodically checks for a sign of life from the server, such as a reply.
+ * With `keepConnected`, it also checks when idle. If it finds none, it sends a ping. If the pings get no answer, the
+ * connection is "silent". The ClientEnd then dials a second connection, and keeps whichever of the two answers first. Until
+ * then, new calls wait.
  */
 export class ClientEnd {
   readonly address: Address;

@@ -6,12 +6,16 @@
  *     crc       = CRC-32 of all bytes after it. The seed is `length` xor "KVRF", so the checksum covers the length, too,
  *                 and a frame of zeros is invalid
  *     kind      = request 1 | reply 2 | message 3 | hello 4 | helloReply 5 | goodbye 6 | ping 7 | pong 8
- *                 goodbye is the last frame: its sender wants no more replies. A ping asks for a pong. A pong is also
- *                 sent without a ping, while a large frame arrives. These three kinds have no body
+ *                 goodbye is the last frame: its sender wants no more replies. A ping asks for a pong. The receiver of a
+ *                 large frame also sends pongs without a ping, to show that it is alive. goodbye, ping and pong have
+ *                 no body
  *     method    = the method of a request, reply or message (method.ts), or a step of key-proof.ts; otherwise 0
  *     group     = the Raft group, always 0 in this version
- *     requestId = request: a number that no other open request of the connection has. reply: the number of its request.
- *                 ping: its number. pong: the number of its ping, or 0 without a ping. 0 in other frames
+ *     requestId = in a request: a number that no other open request of the connection has
+ *                 in a reply: the number of its request
+ *                 in a ping: the number of the ping, counted from 1
+ *                 in a pong: the number of the ping that it answers, or 0 if it answers none
+ *                 in other frames: 0
  *
  * Example: request 7, KVServer.Get, with the body "hi":
  *

@@ -8,30 +8,36 @@
  *     purpose    = control 1 | bulk 2 | client 3 | form 4 | join 5 | locate 6
  *     code       = accepted 0, or the reason of a refusal: see `helloCodes`
  *     field      = tag:u8 bytes
- *     tags       = 1 text of the refusal | 2 leader, host:port | 3 boot id, 16 hexadecimal digits
- *                | 4 servers, host:port separated by spaces | 5 the sender's address for other members, host:port
- *                | 6 the sender's boot: number varint, id 8 bytes; then its term varint and its last log index varint
- *                | 7 the sender's address for clients, host:port; absent when it is the same as 5
- *                | 8 the highest level that the sender supports, u16; absent for level 1
- *                | 9 a nonce, if the sender has a cluster key (key-proof.ts) | 10 with 9: the dialled address, host:port
+ *
+ *     tag  sent in  content of the field
+ *     1    reply    the text of a refusal
+ *     2    reply    the leader's address, host:port
+ *     3    reply    the server's boot id, 16 hexadecimal digits
+ *     4    reply    the members' addresses, host:port separated by spaces
+ *     5    hello    the sender's address for other members, host:port
+ *     6    both     the sender's boot (number varint, id), then its term varint and last log index varint at startup
+ *     7    hello    the sender's address for clients, host:port; absent when it is the same as in tag 5
+ *     8    hello    the highest feature level that the sender supports, u16; absent for level 1
+ *     9    hello    a nonce, if the sender has a cluster key (key-proof.ts)
+ *     10   hello    the address that the sender dialled, host:port; only together with tag 9
  *
  * A boot is one start of a server's process. Its id is random.
  *
- * An id of zeros means that there is no such cluster or node, or that it is not known. Fields with unknown tags are
- * skipped, so that later versions can add fields.
+ * An id of zeros means that there is no such cluster or node, or that it is not known. Fields with unknown tags are skipped,
+ * so that later versions can add fields.
  *
  * Example: the hello of a client with version 1 that knows no cluster:
  *
  *     4B 56 52 46  01 01  02    03       00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00
  *     magic        1 - 1  role  purpose  cluster id               node id
  *
- * Example: two fields at the end of an answer, a boot id and two servers:
+ * Example: two fields at the end of a reply, a boot id and the addresses of two members:
  *
  *     03   10     30 31 32 33 34 35 36 37 38 39 61 62 63 64 65 66    04   07     61 3A 31 20 62 3A 32
  *     tag  bytes  "0123456789abcdef"                                 tag  bytes  "a:1 b:2"
  *
- * Example: the field for the third start of a data folder, with term 5 and last log index 200:
- * 06 0C 03 0123456789ABCDEF 05 C8 01.
+ * Example: the field with tag 6 for the third start of a data folder, with term 5 and last log index 200: 06 0C 03
+ * 0123456789ABCDEF 05 C8 01.
  */
 import { type Bytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";

@@ -1,5 +1,6 @@
 /**
- * Two servers prove to each other that they know a cluster key, without sending it:
+ * The handshake in which two servers prove to each other that they know a cluster key, without sending it. The dialler opens
+ * the connection and sends the messages marked -->. The listener sends those marked <--.
  *
  *     dialler  --> hello, with a nonce in field 9
  *              <-- Raft.Challenge = nonce
@@ -7,11 +8,12 @@
  *              <-- Raft.Proof     = HMAC-SHA-256(key, "kvraft accept" hello challenge helloReply)
  *              <-- helloReply
  *
- * Challenges and proofs use the frame kinds `hello` (-->) and `helloReply` (<--); the frame's `method` identifies them.
- * A nonce is 16 random bytes. Each input of the HMAC is prefixed with its length, a varint.
+ * Challenges and proofs travel in frames of the kinds `hello` (-->) and `helloReply` (<--). The frame's `method`
+ * (Raft.Challenge or Raft.Proof) tells them from the real hello and its reply. A nonce is 16 random bytes. Each input of the
+ * HMAC is prefixed with its length, a varint.
  *
  * - Each proof covers a fresh nonce from both sides, so it cannot be replayed on another connection.
- * - The labels "kvraft dial" and "kvraft accept" differ, so a proof cannot be reflected to its sender.
+ * - The labels "kvraft dial" and "kvraft accept" differ, so an attacker cannot send a server's own proof back to it.
  * - The dialler sends its proof first, so an attacker who connects gets no HMAC for guessing the key offline.
  * - A listener with several keys signs with the one that the dialler used.
  */

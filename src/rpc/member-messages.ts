@@ -1,6 +1,6 @@
 /**
- * The requests that list or change the members. Any node answers Members; the other three need the leader. They have this
- * format (`head` is the request header of request.ts):
+ * The four requests that list or change the members. Any node answers the request Members. Only the leader answers the other
+ * three. They have this format (`head` is the request header of request.ts):
  *
  *     Members           = head                                       answer: JSON as bytes (see below)
  *     ChangeMembers     = head, promote, remove, replace             answer: nothing, after the change is complete
@@ -11,17 +11,17 @@
  *     replace           = count varint, (old member, new member)*
  *     member            = node id, address bytes
  *
- * ChangeMembers is one change by joint consensus. It promotes learners to voters, removes members, and replaces voters by
- * learners. If one part is not possible, the leader refuses the whole change with ErrMembers. A part is possible, or
- * already done, under these conditions:
+ * ChangeMembers promotes learners to voters, removes members, and replaces voters with learners, all in one change by joint
+ * consensus. Each item must be possible or already done. Otherwise the leader refuses the whole change with ErrMembers:
  *
- * - promote: the node is a learner or a voter.
- * - remove: the node is a member, or it was removed.
- * - replace: the old node is a voter and the new one is a learner. Or the old node was removed and the new one is a voter.
+ * - promote: the node must be a learner (already done: it is a voter).
+ * - remove: the node must be a member (already done: it was removed).
+ * - replace: the old node must be a voter and the new one a learner (already done: the old node was removed, and the new one
+ *   is a voter).
  *
- * A member's address in the request must be empty or its current address. The leader refuses with ErrBehind while a
- * learner has not caught up, and with ErrBusy while another change is running. A change that was done already is answered OK
- * and changes nothing.
+ * The address in `member` is a safety check: unless it is empty, it must equal the member's current address. The leader
+ * refuses with ErrBehind while a learner has not caught up, and with ErrBusy while another change is running. If the change
+ * is already done, the leader answers OK and changes nothing.
  *
  * Example, the arguments of "replace node 1 at a:1 by node 2 at any address":
  *
@@ -29,8 +29,10 @@
  *     promote  remove  replace  old id                   "a:1"        new id                   ""
  *
  * A node without data sends Join to become a learner. A member sends Join to change its record in the list of members: its
- * address for clients, its address for other members (the peer address), its level, and its name. The peer address and
- * the name may be empty. A later build may add fields after these. The JSON of Members is
+ * address for clients, its address for other members (the peer address), the highest feature level that it supports, and its
+ * name. The peer address and the name may be empty. A later build may add fields after these.
+ *
+ * The answer to Members is this JSON:
  *
  *     {"clusterId": "…", "leader": "host:port" or "", "leaderId"?: "…",
  *      "members": [{"nodeId": "…", "address": "host:port", "role": "voter" | "incoming" | "outgoing" | "learner",

@@ -13,9 +13,9 @@ export class RateLimitedLog {
   #sinceMs = Number.NEGATIVE_INFINITY;
   readonly #reasons = new Set<string>();
   /**
-   * The suppressed lines, by the `reason` given to `tell`, kept for a later summary. `line` is the latest suppressed line,
-   * and `more` counts the earlier ones. Once `rateLimitedLinesMax` different reasons have been logged in a period, all
-   * further reasons share the key "".
+   * The suppressed lines, kept for a later summary. The key is the `reason` given to `tell`. `line` is the latest suppressed
+   * line with that reason, and `more` counts the earlier ones. A period allows at most `rateLimitedLinesMax` different
+   * reasons. Lines with any further reason are counted together under the key "".
    */
   readonly #leftOut = new Map<string, { readonly line: string; readonly more: number }>();
 

@@ -14,16 +14,18 @@
  *              | page (kv/range-read.ts)                                         Range
  *              | nothing                                                         the rest
  *
- * `timeMs` is 0, except in the refusal ErrSessionEnded. There it is the current time on the cluster's lease clock, which
- * the client uses as the start time of its next session.
+ * In an answer, `term` and `revision` are those of the answering node. `fields` holds optional fields, each as (tag u8,
+ * bytes):
  *
- * In a refusal, `revision` is the oldest revision that can still be read. Only ErrCompacted has it.
+ * - Tag 1 is a varint n: the data of a stale read may be n - 1 ms out of date. n = 0 means that the age is unknown.
+ * - Tag 2 is the cluster's wall-clock time, a u53.
  *
- * `fields` holds optional fields, each as (tag u8, bytes). Tag 1 is a varint that says how outdated a stale read may be: 0
- * means unknown, and any other n means n - 1 milliseconds. Tag 2 is the cluster's wall-clock time, a u53.
+ * In a refusal, `leader` is the leader's `host:port`, or empty. Only ErrCompacted has `revision`, the oldest revision that
+ * can still be read. `timeMs` is 0, except with ErrSessionEnded. There it is the current time on the cluster's lease clock,
+ * which the client uses as the start time of its next session.
  *
- * Unknown fields, unknown flags and bytes after a refusal are skipped, so that later versions can add some. A status is only
- * a number here. The state machine defines the meaning.
+ * Unknown fields, unknown flags and bytes after a refusal are skipped, so that later versions can add some. This file treats
+ * a status only as a number. The state machine defines its meaning.
  *
  * Example, the reply to a Put at term 2 and revision 5: 00 02 05 00.
  */

@@ -23,12 +23,12 @@ export interface Applicant {
  */
 export class PeerAdmission {
   /**
-   * The incoming connections of peers, oldest first in each group. A group is the connections with the same node id, purpose
-   * and `isAdmitted`. When a group has too many connections, its oldest one is closed.
+   * The incoming connections of peers, in groups, oldest first. Connections are in the same group if they have the same node
+   * id, purpose and `isAdmitted`. When a group has too many connections, its oldest one is closed.
    *
-   * `isAdmitted` says whether the peer passed the check of its data folder. A server that runs on a copy of a member's
-   * folder has that member's node id, but fails the check. Its connections thus form a separate group, and cannot cause the
-   * real member's connections to be closed.
+   * `isAdmitted` says whether this node has checked and accepted the peer's data folder. A server that runs on a copy of a
+   * member's folder has that member's node id, but fails the check. So its connections form a separate group, and cannot
+   * cause the real member's connections to be closed.
    */
   readonly #byGroup = new Map<string, Connection<ConnectionInfo>[]>();
   readonly #groups = new Map<Connection<ConnectionInfo>, string>();

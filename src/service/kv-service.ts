@@ -62,9 +62,9 @@ interface Behind {
  * Answers the requests of clients that read, write or watch keys. Does not depend on the network protocol.
  *
  * - The leader proposes commands. It answers reads after a quorum has confirmed that it still leads.
- * - A follower refuses commands and reads with ErrWrongLeader, unless the request has `mayForward`.
- * - With `mayForward`, a follower sends a command to the leader. For a read, it applies the log up to the leader's read
- *   index, and then answers the client.
+ * - A follower refuses commands and reads with ErrWrongLeader, unless the request has the option `mayForward`.
+ * - With `mayForward`, a follower forwards a command to the leader, but answers a read itself. It first asks the leader for
+ *   a read index, and applies the log up to that index.
  * - Two kinds of reads need no leader: a stale read, and a read at a revision that this member has already reached.
  *
  * All reads of one turn of the event loop share one ReadIndex round. The service spends only a few ms of each turn on

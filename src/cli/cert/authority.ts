@@ -79,9 +79,9 @@ export async function revoke(ca: KeyPair, certificates: readonly string[], befor
   );
   for (const { serialNumber, revocationDate } of own.flatMap((list) => list.entries))
     dates.set(serialNumber, revocationDate);
-  // Set the date of the new revocation list to one second after that of the previous list, but at most to the current time.
-  // The new list needs the later date, because a server that has two lists from one CA uses the later one. Simply using the
-  // current time would not work: for a server whose clock is behind, that date would be in the future.
+  // Date the new revocation list one second after the previous list, but never in the future. Its date must be later,
+  // because a server that has two lists from one CA uses the later one. Do not simply use the current time: a server whose
+  // clock is behind would see a date in the future.
   const datesMs = own.map((list) => Math.min(list.thisUpdate.getTime() + 1000, Date.now()));
   const thisUpdate = new Date(Math.max(issuer.notBefore.getTime(), ...datesMs));
   // Always give a revocation reason. Otherwise the X.509 library writes an empty extension list, which BoringSSL refuses.

@@ -233,9 +233,11 @@ export class LeaderSearch {
   }
 
   /**
-   * Implements the client option `failFast`. Call it after `failed`. If the option is set and the port of every server was
-   * found closed, returns an error text, and the request must give up. This method then also forgets the failures, so that
-   * the next request tries all servers again. Otherwise returns undefined.
+   * Implements the client option `failFast`. Call it after `failed`. Returns an error text if the option is set and every
+   * server's port was found closed, otherwise undefined.
+   *
+   * If it returns a text, the caller must fail the request. In that case this method also clears the recorded failures, so
+   * that the next request tries all servers again.
    */
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
@@ -261,9 +263,9 @@ export class LeaderSearch {
   }
 
   /**
-   * Returns the pause before the next attempt to find the leader, in ms. `rounds` grows by one with each failed attempt, and
-   * the pause doubles each time, up to a limit. With more than `fewEnds` servers, the pause is shortened, so that a long
-   * list of mostly dead servers does not make the search slow.
+   * Returns the pause before the next attempt to find the leader, in ms. The pause doubles with each further failed attempt,
+   * up to a limit. `rounds` is the number of doublings. With more than `fewEnds` servers, the pause is shortened, so that a
+   * long list of mostly dead servers does not make the search slow.
    */
   #backOffMs(rounds: number): number {
     const waitMs = Math.min(backOffMaxMs, backOffMinMs * 2 ** Math.min(rounds, 8));

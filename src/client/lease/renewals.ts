@@ -96,7 +96,7 @@ export class Renewals {
  * Renews the leases `ids` in one request. In the result, `ttlsMs` has the time to live of each lease, or 0 if the lease no
  * longer exists. `sentMs` is the time at which the client sent the successful attempt.
  *
- * Other writes use `WriteQueue`, so that a retry is not applied twice. A renewal does not, because a second one is harmless.
+ * A renewal bypasses `WriteQueue`, which keeps a retried write from being applied twice. Renewing twice is harmless.
  */
 export async function renew(
   core: ClientCore,

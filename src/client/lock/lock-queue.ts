@@ -3,8 +3,8 @@
  *
  *     key := name "/" id of the lease          example: backup/7c0e19d2a4b3f851
  *
- * The queue is ordered by creation revision, and the oldest key holds the lock. A client may reuse a released key with a new
- * lease (spare-keys.ts). The id in such a key is still that of the old lease.
+ * The queue is ordered by creation revision, and the oldest key holds the lock. After a client has released the lock, it may
+ * use the same key again with a new lease (spare-keys.ts). The key then still contains the id of the old lease.
  */
 import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";

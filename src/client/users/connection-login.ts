@@ -70,8 +70,8 @@ export class ConnectionLogin implements CallGate {
     if (reply.kind !== "failure" || reply.mayBeProposed) return false;
     // The server demands a login, so log in again and resend the call. The number of resends depends on the last login:
     // - If the client logged in as a user, resend only once.
-    // - If the login was anonymous, keep resending until this attempt times out. (The client then tries another server.) The
-    //   server that accepted the anonymous login may not have learned yet that authentication is enabled.
+    // - If the login was anonymous, the server may not have known yet that authentication is enabled. So keep resending
+    //   until this attempt times out. The client then tries another server.
     const hadUser = this.#anonymousAtMs === Number.POSITIVE_INFINITY;
     if (hadUser && this.#repeated.get(call) === call.startedAt) return false;
     this.#repeated.set(call, call.startedAt);

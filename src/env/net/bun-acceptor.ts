@@ -11,9 +11,10 @@ import type { Acceptor, Socket, SocketHandler } from "./net.ts";
  */
 const turnMsMax = 50;
 /**
- * `BunAcceptor` assumes a connection flood if, in one turn of the event loop, it has accepted at least this many connections
- * and has spent more than `turnMsMax`. It then reopens the port, which resets the connections that are still waiting.
- * Without this minimum count, a slow machine could exceed `turnMsMax` under normal load, and reset ordinary clients.
+ * The minimum number of new connections that counts as a flood. `BunAcceptor` assumes a flood if, in one turn of the event
+ * loop, it has accepted this many connections and has spent more than `turnMsMax`. It then reopens the port, which resets
+ * the connections that are still waiting. With the time limit alone, a slow machine could reset ordinary clients under
+ * normal load.
  */
 const turnConnectionsMin = 256;
 /** If reopening the port fails, the next attempt follows after this many ms. */

@@ -1,12 +1,12 @@
 /**
- * The key-value store keeps its sorted data in files, the tables. Here each table is an SQLite file that contains numbered
- * blocks. The blocks are written once, in order, and are only read afterwards.
+ * Stores the table files (the store's sorted data) as SQLite files. Each file contains numbered blocks. The blocks are
+ * written once, in order, and are only read afterwards.
  *
  *     CREATE TABLE block (number INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT
  *
- * A page has 4,096 bytes and holds one block of at most `pageBlockBytes`. The rest of a larger block is on overflow pages,
- * which it shares with no other block. A new file has no journal on disk, because an unfinished file is never read. SQLite
- * builds the files, and sqlite-blocks.ts reads them.
+ * An SQLite page has 4,096 bytes. A block of at most `pageBlockBytes` fits into one page. A larger block continues on
+ * overflow pages, which it shares with no other block. A new file has no journal on disk, because an unfinished file is
+ * never read. SQLite builds the files, and sqlite-blocks.ts reads them.
  */
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
 import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync } from "node:fs";

@@ -94,8 +94,8 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
   const conditions = conditionsOf(call);
   // This nested transaction only tests whether the key is new, because a put that creates the key must get HTTP status 201.
-  // Asking the put for the key's previous record would also tell this. But the servers keep each result to answer retries,
-  // and a result with a record may be too large to keep.
+  // The put could return the key's previous record instead. But the servers store each result in order to answer retries,
+  // and a result that contains a record may be too large to store.
   const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
   try {
     const done = await client

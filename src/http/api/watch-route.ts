@@ -76,9 +76,9 @@ class EventStream {
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {
     const firstId = this.#received === 0 ? `${before}` : `${before + 1}.${this.#received}`;
-    // Formats a progress event. Its id is normally `revision`. If `revision` is not after the start of this stream, for
-    // example because the server lags, the id is that start (`firstId`). After a reconnect, a client resumes from the last
-    // id that it received, so an earlier id would make it get events twice.
+    // Formats a progress event. After a reconnect, a client resumes from the last event id that it received. So the id must
+    // never be before the start of this stream (`firstId`), or the client would get events twice. The id is `revision` if
+    // that is after the start, and `firstId` otherwise (for example, if the server lags).
     const progress = (revision: number) =>
       toUtf8(
         `event: progress\nid: ${revision > before ? revision : firstId}\ndata: {"revision":${revision}}\n\n`,

@@ -6,8 +6,9 @@
  *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease does not exist,
  *                                                  or has a key that the user may not write
  *
- * A client sends a single `renewal`, with `principal` 0. The client needs no session, because renewing twice does no harm.
- * The leader merges all renewals that arrive in one turn of the event loop into one command, and sets each `principal`.
+ * A client sends a single `renewal`, with `principal` 0. The leader replaces the 0 with the id of the logged-in user, if
+ * any. It merges all renewals that arrive in one turn of the event loop into one command. The client needs no session,
+ * because renewing twice does no harm.
  *
  * Example, the renewal of one lease: 01 00 08 0123456789ABCDEF.
  */

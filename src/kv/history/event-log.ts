@@ -22,9 +22,9 @@ import {
 const rowRevisionsMax = 64;
 /**
  * Events are stored in batches, called rows. A new row starts after clients have written about this many bytes of keys and
- * values, or after `rowMsMax` ms. These limits keep automatic compaction precise, because it measures the history's size and
- * age in whole rows. Limiting only the row's own size is not enough: a row holds no values, so a small row can describe very
- * large writes.
+ * values, or after `rowMsMax` ms. Automatic compaction measures the history's size and age in whole rows, so it would be
+ * imprecise if one row covered too much data or time. A limit on the row's own size is not enough: a row holds no values, so
+ * a small row can describe very large writes.
  */
 const rowChangesBytesMax = 1024 * 1024;
 const rowMsMax = 60_000;
@@ -167,9 +167,10 @@ export class EventLog {
   }
 
   /**
-   * Returns the first revision of the newest row (batch of events) for which `isOld` is true, or undefined if there is no
-   * such row. Does a binary search over the revisions `first` to `last`. So if `isOld` is true for a row, it must also be
-   * true for all earlier rows.
+   * Finds the last row (batch of events) that passes the test `isOld`, between the revisions `first` and `last`. Returns
+   * the revision at which that row begins, or undefined if no row passes.
+   *
+   * This is a binary search. It requires that all rows before a passing row pass the test too.
    */
   findLast(first: number, last: number, isOld: (row: RowHead) => boolean): number | undefined {
     const iterator = newEventIterator(this.#store);

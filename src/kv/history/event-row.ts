@@ -1,16 +1,17 @@
 /**
- * Events say which keys have changed, in the order of the revisions. The store keeps them in rows. A row contains the events
- * of up to 64 consecutive revisions. Events contain no values: those are read from the old versions of the keys.
+ * The format of stored events. An event says that a key was put, was deleted or has expired. It contains no value: that is
+ * read from the old versions of the key. The store keeps the events in rows, in the order of their revisions. A row contains
+ * the events of up to 64 consecutive revisions.
  *
  *     key   := "e", first revision u64, part u32          big endian; `part` is omitted when it is 0
  *     row   := format u8 (1), timeMs u53, wallMs u53, bytesBefore u53, event*
  *     event := kind u8 (0 put, 1 delete, 2 expired; + 128 for the last event of its revision), key bytes
  *
- * - `timeMs`, `wallMs`: lease time and wall time when the row was begun. Lease time is a clock of the cluster that runs only
- *   while a leader works.
+ * - `timeMs`, `wallMs`: lease time and wall time when the row was begun. Lease time is the cluster's own clock, which stands
+ *   still while no leader can commit.
  * - `bytesBefore`: the size of all changes from the beginning of the history to this row, in bytes. See `changeBytes`.
- * - `part`: a revision with many events may need several rows. The first one has the part 0. The others contain only events
- *   of this revision.
+ * - `part`: normally 0. If the events of a revision do not fit into one row, they continue in rows with `part` 1, 2, and so
+ *   on. These extra rows contain only events of that revision.
  *
  * Example, at time 1 and wall time 300, the put of "a" with revision 2 and the deletion of "b" with revision 3:
  *

@@ -6,27 +6,27 @@
  *     answer    := requests varint, notices varint         the reply's header says how stale the server's data is
  *     command   := 0 (open), id varint, from varint, selection
  *                | 1 (resume), id varint                   allows the server to send the next page with events
- *                | 2 (progress), id varint                 asks for the notice `progress`
+ *                | 2 (progress), id varint                 asks which revision the watch has reached
  *                | 3 (close), id varint
  *     selection := flags u8 (1 put, 2 delete, 4 expired, 8 with previous records), range (key-range.ts)
  *
  *     notice    := number varint, content
  *     content   := 0 (page), count varint, id varint * count, upTo varint, event*
- *                | 1 (progress), id varint                 the pages before this notice answer the command `progress`
+ *                | 1 (progress), id varint                 follows the page that answers the command `progress`
  *                | 2 (end), id varint, status u8, refusal (rpc/reply.ts)
  *     event     := kind u8 (0 put, 1 delete, 2 expired; + 8 with a previous record), revision varint,
  *                  key bytes, [record], [previous record]  (key-record.ts); only a put has a record
  *
- * A page is a batch of events. After a page, the watch has all its events up to and including the revision `upTo` (see
- * `EventPage`). If several watches get the same page, one notice lists all their ids. The first page of a watch has no
- * events.
+ * A watch starts at the revision `from`. A page is a batch of events. After a page, the watch has all its events up to and
+ * including the revision `upTo` (see `EventPage`). If several watches get the same page, one notice lists all their ids. The
+ * first page of a watch has no events.
  *
  * The notices of a connection are numbered from 1. An answer reports how many requests the server has received on the
  * connection, and how many notices it has sent. If the client's own counts differ, a frame was lost or repeated, and the
- * client resumes its watches on a new connection.
+ * client reopens its watches on a new connection.
  *
- * Example: the command opens watch 1 for all changes of keys that begin with "a", from revision 5 on. The content is a page
- * which reports that revision 7 deleted "ab".
+ * Examples: the command below opens watch 1 for all changes of keys that begin with "a", from revision 5 on. The content
+ * below is a page which reports that revision 7 deleted "ab".
  *
  *     command 00 01 05 07 01 61 01 01 62
  *     content 00 01 01 07 01 07 02 61 62

@@ -1,5 +1,6 @@
 /**
- * A condition of a transaction: it compares a property of one key, or of every key in a range.
+ * A condition of a transaction: it compares a property (the subject) of one key, or of every key in a range, with a constant
+ * (the operand).
  *
  *     comparison := subject u8, relation u8, scope u8, key bytes | range, operand
  *     subject    = value 1 | created 2 | modified 3 | count 4 | lease 5
@@ -7,8 +8,9 @@
  *     scope      = key 1 | range 2
  *     operand    = bytes for a value, a varint for a number, an id for a lease
  *
- * For a missing key, `created`, `modified` and `count` are 0, and a comparison of its value is always false. A range without
- * keys gives the same result as one missing key.
+ * `created` and `modified` are the revisions at which the key was created and last written. `count` is its number of
+ * versions. For a missing key, all three are 0, and a comparison of its value is always false. A range without keys gives
+ * the same result as one missing key.
  *
  * Example: 02 01 01 01 61 00 tests that `created` of the key "a" equals 0, that is, that "a" does not exist.
  */

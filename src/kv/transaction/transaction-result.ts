@@ -5,17 +5,17 @@
  *     results := branch u8 (1 ifTrue, 0 ifFalse), result*   one for each operation of the branch, in order
  *     result  := status u8, answer                          the answer only when the status is OK
  *     answer  := record                                     get
- *              | row*, end u8                               range of records, or of keys alone
- *              | count varint, end u8                       range, its count alone
- *              | [previous]                                 put, delete, if asked for
- *              | [row*, 0], count varint                    delete-range; the rows if asked for
+ *              | row*, end u8                               range that reads records or only keys
+ *              | count varint, end u8                       range that only counts the keys
+ *              | [previous]                                 put, delete: `previous` only with `returnsPrevious`
+ *              | [row*, 0], count varint                    delete-range: the rows only with `returnsPrevious`
  *              | sum i64                                    add
  *              | nothing                                    grant
  *              | count varint                               revoke: the number of deleted keys
- *              | results                                    transaction
- *     row     := 1, key bytes, [record]
+ *              | results                                    nested transaction
+ *     row     := 1, key bytes, [record]                     no record if the range reads only keys
  *     end     := 0 | 2                                      2: the range has more keys than the limit of the operation
- *     previous := 0 | 1, record                             0: there was no such key
+ *     previous := 0 | 1, record                             the key's old record; 0: there was no such key
  */
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";

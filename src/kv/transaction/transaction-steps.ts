@@ -207,9 +207,9 @@ export class TransactionSteps {
       return "atMs" in expiry ? expiry.atMs : Math.min(this.#wallMs + expiry.ttlMs, commandTimeMsMax);
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.expires;
-    // Call `getRecord` only if some key has an expiry. The call counts towards `readBytesMax`, and builds without expiries
-    // never make it. So it could make a transaction fail on a new build but succeed on an old one. Once a key has an expiry,
-    // that risk is gone: expiries need feature level 3, so all members run a build that supports them.
+    // Skip `getRecord` if no key has an expiry, so that all members get the same result. The call counts towards
+    // `readBytesMax`, so it can make the transaction fail, but old builds without expiries never make this call. Once a key
+    // has an expiry, the call is safe: expiries need feature level 3, so no member runs such an old build.
     return this.#state.expiries.isEmpty ? undefined : this.buffer.getRecord(key)?.expires;
   }
 

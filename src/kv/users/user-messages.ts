@@ -6,8 +6,11 @@
  *     HashPassword := head, password text       answer: hash text
  *     Users        := head                      answer: text, a `UsersView` as JSON
  *
- * Once a login is answered, it applies to all later requests on its connection. A refused login leaves the earlier login
- * of the connection in place. Example, the credential of the user "a" with the password "bc": 00 01 61 02 62 63.
+ * The first byte of a credential is its type: 0 for a password, 1 for a token, 2 for a certificate. Example: the credential
+ * of the user "a" with the password "bc" is 00 01 61 02 62 63.
+ *
+ * Once a login is answered, it applies to all later requests on its connection. A refused login leaves the earlier login of
+ * the connection in place.
  */
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { type Access, nameBytesMax } from "./user-change.ts";

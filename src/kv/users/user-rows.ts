@@ -1,17 +1,17 @@
 /**
- * The rows of the store that hold users, roles and signing keys.
+ * The rows of the store that hold users, roles and signing keys. The key of a row is on the left, its value on the right:
  *
- *     "um"        := isEnabled u8, revision varint, lastPrincipal u32, id*      the ids of the latest resets
- *     "up" + name := principal u32, generation u32, hash text, (role text)*
- *     "ur" + name := permission*                                                (user-change.ts)
- *     "us"        := (madeAtMs varint, secret)*                                 the newest key first
+ *     "um"        := isEnabled u8, revision varint, lastPrincipal u32, id*      the metadata
+ *     "up" + name := principal u32, generation u32, hash text, (role text)*     a user
+ *     "ur" + name := permission*                                                a role (user-change.ts)
+ *     "us"        := (madeAtMs varint, secret)*                                 the signing keys, newest first
  *
- * "um" holds the metadata, "up" a user, "ur" a role, and "us" the signing keys.
+ * - `principal` is a user's number. `lastPrincipal` is the highest number given out so far.
+ * - `generation` is the version of the user's password.
+ * - `id*` are the ids of the latest resets. A reset is an operator's command that disables authentication. Its id is stored
+ *   so that the reset is not applied twice.
  *
- * `principal` is a user's number, and `generation` is the version of the user's password. A reset is an operator's command
- * that disables authentication. Its id is stored so that it is not applied twice.
- *
- * Example, user number 1 without a password, with the role "r": 01000000 01000000 00 01 72.
+ * Example: the value for user number 1, without a password and with the role "r", is 01000000 01000000 00 01 72.
  */
 import { type Bytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";

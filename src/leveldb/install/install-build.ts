@@ -42,9 +42,9 @@ export class InstallBuild {
   #rows: RowChunk | undefined;
   #last: PreviousRow | undefined;
   /**
-   * For each old version of a key that the install receives, take the sequence number of the write that overwrote it. This
-   * field is the lowest of those numbers. If it is at or below the new state's `historyFloor`, the install fails, because
-   * the sender has sent a version that no read can see.
+   * The lowest sequence number at which any of the received versions was overwritten by a newer version of its key. It must
+   * be above the `historyFloor` (the oldest readable sequence number) of the received state. Otherwise the sender has sent a
+   * version that no read can see, and the install fails.
    */
   #newerMin = Infinity;
   #chunksTaken = 0;

@@ -1,8 +1,9 @@
 /**
  * A leaf of a memtable's index: up to `leafPlaces` addresses of entries, in the order of their keys.
  *
- * For fast comparisons, `high` and `low` cache the **head** of each key: the eight bytes after the leaf's common prefix.
- * Example: if all keys begin with `user/`, the head of `user/alexander` is `alexande`.
+ * For fast comparisons, the leaf caches the **head** of each key: the eight bytes after the prefix that all keys of the leaf
+ * share. `high` holds the first four of these bytes, and `low` the last four. Example: if all keys begin with `user/`, the
+ * head of `user/alexander` is `alexande`.
  */
 export interface Leaf {
   /** Number of leading bytes that all keys of the leaf share. */

@@ -3,9 +3,9 @@
  *
  *     entry = keyLength:u32 recordLength:u32 sequenceLow:u32 sequenceHigh:u32 stamp:u32 key record
  *
- * `record` is the value with its metadata (record.ts). `sequenceLow` and `sequenceHigh` are the halves of the sequence
- * number. `key` and `record` are laid out as on disk. The memtable numbers its writes, and `stamp` is the number of the
- * write that created the entry.
+ * `record` is the value with its metadata (record.ts). `key` and `record` are laid out as on disk. `sequenceLow` and
+ * `sequenceHigh` are the halves of the sequence number. `stamp` is the value of the memtable's write counter when the entry
+ * was created. It orders writes that have the same sequence number.
  */
 import { type Bytes, copyBetween } from "../../lib/bytes.ts";
 import { headOf } from "../key-head.ts";

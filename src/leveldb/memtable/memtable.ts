@@ -241,9 +241,9 @@ export class Memtable {
   }
 
   /**
-   * Reads a key's metadata from its previous version, at the address `older`, to prepare a new put at `sequence`. Returns
-   * when the key was created (`created`), and how many versions it had before this put (`count`). A previous version with
-   * the same `sequence` is not counted, because two puts with the same sequence number count as one version.
+   * Prepares a put at `sequence`: returns when the key was created (`created`), and how many versions it had before this put
+   * (`count`). Reads both from the key's previous version, which is at the address `older`. If that version has the same
+   * `sequence`, `count` leaves it out, because two puts with the same sequence number count as one version.
    */
   #nextLife(older: number, sequence: number): Life {
     const olderSequence = this.memory.sequence(older);

@@ -49,9 +49,9 @@ export class KeyVersions implements IterableIterator<KeyVersion, undefined> {
    */
   #cursors: Cursor[] | undefined;
   /**
-   * `#below[n]` says when the key was created and how many versions it has had, according to all memtables and runs older
-   * than that of `#cursors[n]`. The iterator needs this to number the versions. Example: a memtable counts 2 puts of the
-   * key, and the older runs count 3. So the newest put is version 5.
+   * `#below[n]` summarizes the memtables and runs that are older than the one that `#cursors[n]` reads: when the key was
+   * created, and how many versions it has had. The iterator needs this to number the versions. Example: a memtable counts 2
+   * puts of the key, and the older runs count 3. So the newest put is version 5.
    */
   readonly #below: (NewestInLayer | undefined)[] = [];
   /** Deletions that were read but not returned yet. The iterator returns them only if it also finds an older put. */

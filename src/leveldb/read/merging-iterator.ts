@@ -21,11 +21,11 @@ export interface ShownState {
  * Iterates over the keys that a store had when the iterator was created. Later writes, flushes and merges do not affect it.
  * Call a seek method first. Call `close` at the end, to release memory and files.
  *
- * The iterator has one cursor for each memtable and each run. The cursors whose memtable or run contains the current key are
- * on that key. The others are already past it, so they must move when the iterator changes direction.
+ * The iterator has one cursor for each memtable and each run. A cursor is on the current key if its memtable or run contains
+ * that key. Otherwise it is already past that key, so it must be moved back when the iterator changes direction.
  *
- * The value comes from the newest memtable or run that has a version of the key that this iterator can see. If there is no
- * such version, the key counts as deleted.
+ * The iterator ignores versions that are newer than its sequence number. A key's value is its newest remaining version. If
+ * no version remains, the key counts as deleted.
  */
 export class MergingIterator {
   readonly #view: View;

@@ -25,9 +25,9 @@ type BlockSink = (block: Bytes, end: number) => void;
 /**
  * Splits sorted rows into the blocks of one file, and builds the block index.
  *
- * A block always occupies whole SQLite pages. So compression saves space only if more rows go into each block. The builder
- * estimates how many rows will fit from the compression ratio of the previous block. Rows that do not fit go into the next
- * block.
+ * A block always occupies whole SQLite pages, so merely shrinking a block saves no space. With compression, the builder
+ * therefore puts more rows into each block. It uses the previous block's compression ratio to estimate how many rows will
+ * fit. Rows that do not fit go into the next block.
  */
 export class BlockBuilder {
   /** Whether at least one block was written in compressed form (packed-block.ts). */

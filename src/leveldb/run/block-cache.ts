@@ -14,10 +14,11 @@ const blocksPerFileMax = 2 ** 24;
 const missesPerAdmission = 31;
 
 /**
- * Caches verified blocks by file and block number. Each block maps to one set of four slots, where it replaces the oldest
- * block. More blocks are evicted if the cache would exceed `bytesMax`.
+ * Caches verified blocks by file and block number. The cache is set-associative: each block belongs to one set of four
+ * slots. If that set is full, a new block replaces the oldest one in it. More blocks are evicted if the cache would exceed
+ * `bytesMax`.
  *
- * A block is not cached if it holds a single row and is larger than a page of the table file.
+ * A block with only one row is not cached if it is larger than a page of the table file.
  */
 export class BlockCache {
   readonly #sets: number;
@@ -79,9 +80,9 @@ export class BlockCache {
   }
 
   /**
-   * Adds the block `rows` to the cache. `page` is the buffer that `admit` returned, and that now holds the block. If you
-   * pass `page`, the cache may reuse that buffer after it has evicted the block, and the data of `rows` is then overwritten.
-   * So omit `page` if you keep using `rows`.
+   * Adds the block `rows` to the cache. `page` is the buffer from `admit` into which the block was read. Passing it lets the
+   * cache reuse the buffer after evicting the block, which overwrites the data of `rows`. So omit `page` if you keep using
+   * `rows`.
    */
   add(file: number, block: number, rows: RowBlock, page?: Bytes): void {
     const bytes = memoryOf(rows);

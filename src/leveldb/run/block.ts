@@ -1,6 +1,6 @@
 /**
- * Every block of a table file ends with a checksum, and the payload of a data block holds rows. In this grammar, the
- * checksum's seed uses the file's number (`file`) and the block's position in the file (`block`):
+ * The format of the blocks in a table file. Every block ends with a checksum. The payload of a data block holds rows. Below,
+ * `file` is the file's number, and `block` in the seed is the block's position in the file:
  *
  *     block    = payload checksum:u32
  *     checksum = CRC-32 of payload, seeded with (file + 1) * 0x9e3779b1 ^ (block + 1) * 0x85ebca6b  (mod 2^32)
@@ -8,8 +8,8 @@
  *     row      = sequence:varint keyLength:varint recordLength:varint key record
  *
  * A record is a value with its metadata, or a deletion (record.ts). Rows ascend by key, and the newest version of a key
- * comes first. Each `offset` is the start of a row in the payload. Because of its seed, the checksum also detects an
- * intact block that is in the wrong file or position.
+ * comes first. Each `offset` is the start of a row in the payload. Because of its seed, the checksum also detects an intact
+ * block that is in the wrong file or position.
  *
  * Example: the key "k" at sequence 7 with the record `01 03`, alone in block 0 of file 1:
  *

@@ -1,10 +1,13 @@
 /**
  * A Bloom filter tells which keys a run's file may contain. It tests 6 bits for each key. With the usual size of 10 bits for
- * each key, about 1 % of the lookups for absent keys are false positives. The bits are laid out and chosen as follows:
+ * each key, about 1 % of the lookups for absent keys are false positives.
  *
- *     filter = bits, lowest first in each byte; any length above 0
- *     probe i of a key with hash h is bit (h + i * step) mod 2^32, scaled to the number of bits
- *     step   = h rotated by 15 bits, with the lowest bit set
+ * A filter is a bit array of at least one byte. In each byte, the lowest bit comes first. For a key with the hash h, test
+ * number i (0 to 5) reads this bit:
+ *
+ *     step  = h rotated left by 15 bits, with the lowest bit set
+ *     probe = (h + i * step) mod 2^32
+ *     bit   = floor(probe / 2^32 * number of bits in the filter)
  */
 import type { Bytes } from "../../lib/bytes.ts";
 import { defaultLayout } from "./table-layout.ts";

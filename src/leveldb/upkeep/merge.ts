@@ -2,8 +2,8 @@
  * Merges sorted sources of rows (memtables or runs) into one stream. It does no I/O itself. It keeps the newest version of
  * each key, and the older versions that historical reads may need.
  *
- * Each record says how many versions its key has had. This count may cover only the versions in the record's own source,
- * so the merge adds up the counts of all sources.
+ * Each record says how many versions its key has had. If the record is not marked as complete (record.ts), this count leaves
+ * out the versions in older sources. The merge then adds the counts from those sources.
  */
 import { type Bytes, concatBytes, copyBetween, copyRange } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -88,10 +88,10 @@ interface OpenKey {
    */
   readonly floor: number;
   /**
-   * `below[n]` holds the key's creation sequence number and its number of versions, over all merge inputs that are older
-   * than input n. The version count in a record sometimes covers only the record's own input. The merge then adds the
-   * versions from the older inputs. Example: a record in input n has the count 2, and `below[n]` has the count 3. The merge
-   * writes the record with the count 5.
+   * `below[n]` holds the key's creation sequence number and version count, according to all merge inputs older than input n.
+   * The merge needs this for a record whose `isComplete` is false, because that record's count leaves out the older inputs.
+   * Example: such a record in input n has the count 2, and `below[n]` has the count 3. The merge writes the record with the
+   * count 5.
    */
   readonly below: (NewestInLayer | undefined)[];
   /**

@@ -79,7 +79,8 @@ export type UpkeepReport =
    * The worker has written a new MANIFEST. All files that it lists are durable.
    *
    * - `isFlush`: true if the oldest immutable memtable was flushed. The store then drops that memtable.
-   * - `install`: the `Install.number` if an install has replaced all files. The store then drops all immutable memtables.
+   * - `install`: set if an `Install` has replaced all files with the state of another store. The value is its
+   *   `Install.number`. The store then drops all immutable memtables.
    */
   | {
       readonly kind: "installed";

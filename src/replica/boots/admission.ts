@@ -45,9 +45,9 @@ export class Admission {
   }
 
   /**
-   * Returns whether this node accepts a Raft message from the peer process `bootId`, as `isAdmitted` does. If it does, also
-   * makes this node's saved record of that boot (process start) final, by clearing `undo`. Raft may rely on the message, so
-   * the record must stay on disk even if this node refuses the process later.
+   * Like `isAdmitted`, returns whether this node accepts a Raft message from the peer process `bootId`. If so, also clears
+   * `undo`, which makes the saved record of this boot (process start) final. Raft may rely on the message, so the record
+   * must stay on disk even if this node refuses the process later.
    */
   counts(nodeId: NodeId, bootId: string): boolean {
     if (!this.isAdmitted(nodeId, bootId)) return false;
@@ -99,12 +99,12 @@ export class Admission {
         return;
       case "ask-member": {
         const { nodeId } = message;
-        // The member `from` asks which boot (process start) of `nodeId` this node remembers. The newest saved boot may come
-        // from a copied data folder, and this node may still undo its record of that boot. The original folder does not list
-        // that boot. So if this node reported it, `from` could refuse the process that runs on the original folder.
+        // The member `from` asks which boot (process start) of `nodeId` this node remembers. Report the previous boot while
+        // this node may still undo its record of the newest one. The newest boot may come from a copied data folder. The
+        // original folder does not list that boot, so `from` could wrongly refuse the process on the original folder.
         //
-        // Therefore report the previous boot, until `from` has promised to ignore all processes of `nodeId` except the new
-        // one (in its answer to `ask-release`). If `from` does not understand `ask-release`, always report the newest boot.
+        // Exception: report the newest boot if `from` has promised to ignore all other processes of `nodeId` (in its answer
+        // to `ask-release`), or if `from` does not understand `ask-release`.
         const isOpen =
           this.#options.mayAskRelease(from, bootId) && !this.#nodes.get(nodeId)?.releasedBy.has(from);
         const remembered = isOpen
@@ -188,10 +188,10 @@ export class Admission {
   }
 
   /**
-   * Starts to check the next waiting process of the peer `nodeId`, unless another process of that peer is being checked.
-   * That running check is replaced in only two cases:
-   * - Its process is gone.
-   * - It has been blocked for `silenceMs` by a member that still accepts a different process of the peer.
+   * Starts to check the next waiting process of the peer `nodeId`. Only one process of a peer is checked at a time, so a
+   * running check must finish first, except in two cases:
+   * - The process being checked is gone.
+   * - A member has blocked the check for `silenceMs`, because it still accepts a different process of the peer.
    */
   #startNext(nodeId: NodeId, node: NodeProcesses): void {
     const { clock, isConnected, silenceMs } = this.#options;
@@ -200,9 +200,9 @@ export class Admission {
     node.waiting = node.waiting.filter(
       ({ boot }) => boot.id !== admitted?.boot.id && isConnected(nodeId, boot.id),
     );
-    // Another member can block the check of `applicant` (see `heldBy`), because that member still accepts a different
-    // process of the same peer. That other process may be waiting in this node's queue. So after being blocked for
-    // `silenceMs`, move `applicant` to the end of the queue, and check the next process.
+    // If the check of `applicant` has been blocked for `silenceMs`, move it to the end of the queue and check the next
+    // process. A member blocks the check (`heldBy`) while it still accepts a different process of `nodeId`. That process may
+    // be waiting in this queue, and must get its turn.
     const isHeld =
       clock.monotonicMs() - (applicant?.heldBy?.sinceMs ?? Number.POSITIVE_INFINITY) >= silenceMs;
     const next = applicant === undefined || isHeld ? node.waiting.shift() : undefined;
@@ -295,10 +295,9 @@ export class Admission {
     const node = this.#nodes.get(nodeId);
     if (node === undefined) return true;
     const { applicant } = node;
-    // Prevent two members from accepting different processes of one peer. The asking member wants to accept the process
-    // `bootId`, but this node may be checking another one (`applicant`). In the last two phases of that check, `sync` and
-    // `members`, this node may accept `applicant` at any moment, without asking that member again. So in these phases,
-    // return false unless `applicant` is gone.
+    // Two members must not admit different processes of one peer. So return false if this node is about to admit a process
+    // other than `bootId`, unless that process (`applicant`) is gone. "About to" means the last two phases of the check,
+    // `sync` and `members`. In them, this node may admit `applicant` at any moment, without asking the other member again.
     if (
       applicant?.start.boot.id !== bootId &&
       (applicant?.phase === "sync" || applicant?.phase === "members")
@@ -372,11 +371,11 @@ export class Admission {
   }
 
   /**
-   * Undoes the phases `folder` and `sync` of the check of `applicant` (a new process of a peer). In particular, forgets the
-   * boot (process start) that this node saved for it.
+   * Undoes the phases `folder` and `sync` of the check of a peer's new process (`applicant`). In particular, forgets that
+   * process's boot, which this node has saved.
    *
-   * The applicant may run on a copy of the peer's data folder, and the original folder has no record of the copy's boot. If
-   * this node kept that boot, it would conclude that the original folder was rolled back, and refuse it.
+   * The new process may run on a copy of the peer's data folder. Then the original folder does not list this boot. If this
+   * node kept the boot, it would think that the original folder was rolled back, and refuse it.
    */
   #takeBack(nodeId: NodeId, node: NodeProcesses, applicant: Applicant): void {
     this.#undo(nodeId, applicant.undo);
@@ -389,8 +388,8 @@ export class Admission {
   /**
    * Stops accepting Raft messages from a peer process that was admitted by mistake, such as one on a copied data folder.
    *
-   * If none of its messages has been used yet, also forgets its boot (process start). The original folder has no record of
-   * that boot. If this node kept the boot, it would conclude that the original folder was rolled back, and refuse it.
+   * Also forgets the boot (start) of that process, unless Raft has used its messages. Keeping the boot would make this node
+   * refuse the real peer: its folder does not list that boot, so it would look rolled back.
    */
   #withdraw(nodeId: NodeId, node: NodeProcesses): void {
     this.#stopCounting(nodeId, node);
@@ -420,9 +419,9 @@ export class Admission {
   }
 
   /**
-   * Waits until the peer has confirmed that its data folder lists all boots (process starts) in `toProve`. Called
-   * repeatedly: it asks the peer while some boots are unconfirmed, and then begins the next phase. A data folder records
-   * each boot of its node, so a missing boot means that the folder is a copy or was rolled back.
+   * Asks the peer to confirm that its data folder lists the boots (process starts) in `toProve`. If none are left to
+   * confirm, begins the next phase (`sync`). A data folder records each boot of its node, so a missing boot means that the
+   * folder is a copy or was rolled back.
    */
   #awaitFolder(nodeId: NodeId, applicant: Applicant): void {
     if (applicant.toProve.size === 0) this.#sync(nodeId, applicant);
@@ -479,9 +478,9 @@ export class Admission {
       const hasRestarted = boot.number > number && !this.#options.isConnected(nodeId, id);
       if (!hasRestarted) this.#proveFirst(nodeId, node, applicant, this.#questions.remembered(nodeId));
     }
-    // Check the peer's already accepted process (`admitted`) again for a rolled-back data folder, now using the peer's last
-    // recorded start (`boot`). Skip the check if `boot` is newer than that process. In that case the peer has restarted, and
-    // its new process is checked when it connects.
+    // Check again whether the accepted process (`admitted`) runs on a rolled-back data folder, now using the peer's last
+    // recorded start (`boot`). Skip this if `boot` is later than the start of `admitted`: the peer has restarted, and its
+    // new process is checked when it connects.
     if (node.admitted === undefined || boot.number > node.admitted.boot.number) return;
     this.#proveLater(nodeId, node, node.admitted, this.#questions.remembered(nodeId));
   }
@@ -515,11 +514,11 @@ export class Admission {
     node.refused = undefined;
     node.lateProofs.clear();
     this.#options.admitted(nodeId, start.boot);
-    // This node now trusts the peer. Ask the peer what it remembers about each other node: the last process start, term and
-    // log index. An answer may reveal that the other node's data folder was rolled back.
+    // The peer `nodeId` is now trusted. Ask it for the last boot, term and log index that it remembers of each other node.
+    // An answer may reveal that the other node's data folder was rolled back.
     //
-    // Ask only about nodes that are admitted, or whose check has reached the phase `members`. For any other node,
-    // `#askMembers` will ask when its check reaches that phase.
+    // Skip a node that is neither admitted nor in the phase `members` of its check. `#askMembers` will ask about that node
+    // when it reaches this phase.
     for (const [other, { admitted, applicant }] of this.#nodes) {
       if (other === nodeId || (admitted === undefined && applicant?.phase !== "members")) continue;
       if (!this.#questions.ask(nodeId, other) || applicant?.phase !== "members") continue;

@@ -1,7 +1,7 @@
 /**
  * The file `admitted` helps to detect a data folder that was rolled back, that is, replaced by an older copy. It records
- * each peer's last start (boot), term and log index, and where this node's own log ends. The file has two slots that each
- * hold all this data. Writes alternate between the slots, so the older one survives a torn write. The format:
+ * what this node knows about each peer, and where this node's own log ends. The file has two slots that each hold all this
+ * data. Writes alternate between the slots, so the older one survives a torn write. The format:
  *
  *     admitted = slot, slot
  *     slot     = "KVAD", crc u32 over what follows, version u8 (2), write u53, logBatch u53, count varint, node*,
@@ -10,7 +10,8 @@
  *
  * - `write` counts the writes to this file. If both slots are intact, the one with the higher `write` is used.
  * - Each `node` describes one peer. A boot is one start of the peer's process. `number` and the random `boot id` identify
- *   the last boot that this node has accepted. `number` is 0 if there is none.
+ *   the last boot that this node has accepted. `number` is 0 if there is none. `term` is the highest term that the peer is
+ *   known to have reached. The peer has stored the committed log entries up to `index` on its disk.
  * - `logBatch` tells where this node's own Raft log ends. Each write to the log is a numbered batch, and `logBatch` is the
  *   last batch that was durable when the slot was written. While the node runs, the saved number is at most 0.1 s out of
  *   date. A log that ends before this batch was rolled back, or has lost files. Version 1 had no `logBatch`.
@@ -26,10 +27,10 @@ import { type Boot, noId } from "../../rpc/hello.ts";
 import { readBoot, writeBoot } from "./boot-messages.ts";
 
 /**
- * The saved facts about one peer. If the peer restarts with an older state than this, its data folder is a copy or
- * was rolled back.
+ * The saved facts about one peer. If the peer restarts with an older state than this, its data folder is a copy or was
+ * rolled back.
  *
- * - `boot`: the latest process start of the peer from which this node has accepted Raft messages
+ * - `boot`: the peer's latest known process start. This node saves it before it accepts Raft messages from that process.
  * - `term`: the highest term in which the peer has voted, campaigned, led or accepted entries
  * - `index`: the peer has stored the committed log entries up to this index on its disk
  */

@@ -1,23 +1,26 @@
 /**
- * The messages that members exchange to detect a copied or rolled-back data folder. A boot is one start of the node's
- * process, and has a number and a random id. Each folder has a list of its boots. A message is a frame with `method.boots`
- * and this body:
+ * The messages that members exchange to detect a copied or rolled-back data folder. A boot is one start of a node's process,
+ * and has a number and a random id. Each folder has a list of its boots.
+ *
+ * A member that checks a peer sends `askFolder`, `waiting` and `refused` to a process of that peer. It sends `askMember` and
+ * `askRelease` to the other members; `node id` names the peer. A message is a frame with `method.boots` and this body:
  *
  *     message       = askFolder | folderAnswer | askMember | memberAnswer | waiting | refused | askRelease | releaseAnswer
  *     askFolder     = kind u8 (1), count u8, boot*            are these boots in your list? With count 0: are you alive?
- *     folderAnswer  = kind u8 (2), count u8, (boot, held u8)*
- *     askMember     = kind u8 (3), node id                    what do you remember of this node?
+ *     folderAnswer  = kind u8 (2), count u8, (boot, held u8)*   `held` is 1 if the boot is in my list
+ *     askMember     = kind u8 (3), node id                    what do you remember of this peer?
  *     memberAnswer  = kind u8 (4), node id, remembered
  *     waiting       = kind u8 (5)                             wait: an earlier process of your node still answers
- *     refused       = kind u8 (6), text                       this member does not admit you; the text is the reason
+ *     refused       = kind u8 (6), text                       I do not admit you; the text is the reason
  *     askRelease    = kind u8 (7), node id, boot id           like askMember, with one more request: see below
  *     releaseAnswer = kind u8 (8), node id, boot id, released u8, remembered
- *     remembered    = admitted, replicated, term varint, index varint
+ *     remembered    = admitted, replicated, term varint, index varint   see `Remembered` in boot-rules.ts
  *     boot          = number varint, boot id
- *     admitted, replicated = boot                             see `Remembered` in boot-rules.ts; all zeros if unknown
+ *     admitted, replicated = boot                             all zeros if unknown
  *
- * `askRelease` also asks a member to ignore all processes of the node except the one with this boot id. The member answers
- * with `released` = 0 as long as another process of the node may still be running. The kinds 7 and 8 need feature level 4.
+ * `askRelease` also asks the receiver to ignore all processes of the peer except the one with this boot id. The receiver
+ * answers with `released` = 0 as long as another process of the peer may still be running. The kinds 7 and 8 need feature
+ * level 4.
  *
  * Example, `askFolder` for boot number 3: 01 01 03 0123456789ABCDEF.
  */

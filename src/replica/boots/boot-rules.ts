@@ -26,11 +26,12 @@ export type BootProblem =
   | { readonly kind: "index"; readonly remembered: number; readonly found: number };
 
 /**
- * Detects that a peer's data folder is a copy or was rolled back. Returns the problem, or undefined. Example: a member saw
- * the peer vote in term 7 (`remembered`), but the peer later restarts with term 5 (`start`).
+ * Checks whether a peer's data folder is a copy or was rolled back. Returns the problem, or undefined. Compares the state
+ * with which the peer's process started (`start`) to what a member remembers about the peer (`remembered`). Example: the
+ * member saw the peer vote in term 7, but the peer later restarts with term 5.
  *
- * If the member has already accepted this same process, term and log index are not compared. The process may have advanced
- * since its start, so `remembered` may correctly be ahead of `start`.
+ * Term and log index are not compared if the member has already accepted this same process. The member may then remember
+ * values that the process reached after its start.
  */
 export function problemOfStart(start: ProcessStart, remembered: Remembered): BootProblem | undefined {
   const { admitted, replicated, term, index } = remembered;

@@ -198,19 +198,19 @@ export class MemberBoots {
    * Returns true if a received message may be passed to Raft now. Returns false in three cases:
    *
    * - The sending process has not passed the checks of admission.ts. The message is dropped.
-   * - The message asks for a vote in the term that this process read from its disk at startup. The message is dropped,
-   *   because this node might vote twice: its data folder may be a copy that was made before it voted in that term. The
-   *   other members cannot detect such a copy, because they compare terms and not votes.
+   * - The message asks for a vote in the term that this node found on its disk at startup. The message is dropped, so that
+   *   this node cannot vote twice in that term. It may have voted already, and then restarted on a copy of its data folder
+   *   from before the vote. The other members would not notice that, because they compare terms and not votes.
    * - The message grants a vote or acknowledges entries, and this node has not saved the sender's term yet. This node first
-   *   writes the term to disk, and then passes the message to `later`. The saved term lets this node detect a rolled-back
-   *   data folder, if the sender ever restarts with a lower term.
+   *   writes the term to disk, and then passes the message to `later`. If the sender ever restarts with a lower term, this
+   *   node then knows that the sender's data folder was rolled back.
    */
   mayStep(message: Message, bootId: string, later: (message: Message) => void): boolean {
     const { memory } = this.#options.folder;
     const { from, term } = message;
-    // Return early for a pre-vote request, without calling `counts`. Like `isAdmitted`, `counts` checks that this node has
-    // accepted the sender's process. But it also makes this node's record of that process's boot permanent. A pre-vote must
-    // not do that: nothing relies on a pre-vote, and a process that waits to be accepted sends them all the time.
+    // For a pre-vote request, call `isAdmitted` instead of `counts`. Both check that this node has accepted the sender's
+    // boot (process start), but `counts` also makes the saved record of that boot permanent. A pre-vote must not have that
+    // effect: nothing relies on a pre-vote, and a process sends pre-votes all the time while it waits to be accepted.
     if (message.kind === "request-vote" && message.preVote) return this.isAdmitted(from, bootId);
     if (!this.#admission.counts(from, bootId)) return false;
     if (message.kind === "request-vote" && term === this.start.term) return false;
@@ -244,7 +244,8 @@ export class MemberBoots {
   // ---- Periodic work ----
 
   /**
-   * Called after each run of the Raft driver. Does two things to detect peers with a rolled-back data folder:
+   * Called each time the Raft driver has handled a batch of events. Does two things to detect peers with a rolled-back data
+   * folder:
    * - On a leader, records how far each follower has acknowledged the log.
    * - If the replicated list of process starts (`machine.boots`) has changed, checks the peers against the new list.
    */
@@ -261,8 +262,8 @@ export class MemberBoots {
   }
 
   /**
-   * Called several times a second. Continues to check whether restarted peers use a data folder that was rolled back. Also
-   * saves the facts that such checks will need after later restarts:
+   * Called several times a second. Advances the running checks that detect whether a restarted peer's data folder was rolled
+   * back. Also saves the facts that these checks will need after later restarts:
    * - This node saves to disk what it knows about its peers.
    * - A leader writes each member's latest boot (process start) to the Raft log.
    */
@@ -311,9 +312,10 @@ export class MemberBoots {
   }
 
   /**
-   * Proposes a log entry that records the latest boot (process start) of each member, as accepted by this leader. This helps
-   * to detect a rolled-back data folder: such a folder does not know the recorded boot. Because the boots are in the Raft
-   * log, even a node that joins later can make this check.
+   * Proposes a log entry that records, for each member, the latest boot (process start) that this leader has accepted. This
+   * helps to detect a rolled-back data folder: each folder lists its own boots, and a folder that was rolled back to an
+   * earlier boot lacks the recorded one. Because the boots are in the Raft log, even a node that joins later can make this
+   * check.
    */
   #propose(): void {
     const { raft, nodeId, driver, isMember } = this.#options;

@@ -32,9 +32,9 @@ export class MemberQuestions {
   }
 
   /**
-   * Like `remembered`, but ignores a newly saved boot (process start) of the peer that this node may still undo. In that
-   * case, `admitted` is the boot that was saved before it. An undo is possible until this node accepts a Raft message from
-   * the new process, other than a pre-vote request.
+   * Like `remembered`, but if this node may still undo saving the peer's newest boot (process start), returns the previously
+   * saved boot as `admitted`. The undo is possible until this node accepts a Raft message from the peer's new process.
+   * Pre-vote requests do not count.
    */
   rememberedBefore(nodeId: NodeId): Remembered {
     const node = this.#nodes.get(nodeId);

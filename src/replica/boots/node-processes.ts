@@ -64,9 +64,9 @@ export interface NodeProcesses {
   /** Checks with pings whether the most recently accepted process of this peer still runs. */
   life: LifeCheck | undefined;
   /**
-   * The data for undoing the acceptance of the process `admitted`. When this node accepts a process, it saves that process's
-   * boot (start) to disk, in place of the previous boot. If it refuses the process later, it restores the previous boot from
-   * here. The first Raft message from `admitted` clears this field, unless the message is a pre-vote request.
+   * The previous boot (process start) of the peer, kept in case this node later refuses the process `admitted`. Accepting
+   * that process has overwritten the previous boot on this node's disk, and a refusal writes it back. The first Raft message
+   * from `admitted`, other than a pre-vote request, makes the new boot final and clears this field.
    */
   undo: Undo | undefined;
   applicant: Applicant | undefined;
@@ -112,11 +112,9 @@ export interface Hold {
   readonly member: NodeId;
   /** When `member` first answered that it still accepts Raft messages from another process of the peer. */
   readonly sinceMs: number;
-  /**
-   * `askedAtMs` is when this node last asked `member` to stop accepting the peer's other process. `heardAtMs` is when
-   * `member` last answered.
-   */
+  /** When this node last sent `ask-release` to `member`. */
   askedAtMs: number;
+  /** When `member` last answered such a request. */
   heardAtMs: number;
 }
 

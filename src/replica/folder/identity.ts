@@ -8,13 +8,14 @@
  *
  * `place` is this server's zero-based index in the configured list of servers. The CRC covers all bytes before it.
  *
- * In the state `alone` the cluster id is zeros, and there are no members. In the states `restoring` and `prepared` the node
- * id is zeros, too.
+ * In the state `alone` (not in a cluster yet), the cluster id is zeros, and there are no members. In the states `restoring`
+ * (a backup is being written into the folder) and `prepared` (the backup is completely written), the node id is zeros, too.
  *
  * Only a folder that was restored from a backup has an `origin`. It holds the backup's checksum and feature level, and the
  * new cluster's list of servers. The folder keeps the origin after its cluster was formed.
  *
- * Example: place 1, prepared from the backup with checksum "a1b2" and level 1 for the servers a:1 and b:1.
+ * Example: a folder in the state `prepared` with `place` 1. Its backup has the checksum "a1b2" and feature level 1. The new
+ * cluster's servers are a:1 and b:1.
  *
  *     4B 56 49 44  05  06  01  00 00 00 00 00 00 00 00  00 00 00 00 00 00 00 00  04 00 00
  *     01  04 61 31 62 32  07 61 3A 31 20 62 3A 31  01 00  crc

@@ -128,8 +128,9 @@ export class MemberAddresses {
   /**
    * Returns the addresses at which to search for members that may have moved. Returns none if all members are connected.
    *
-   * The result has all addresses from the settings and the member list, except this node's current address and those that it
-   * already dials. This node's former address may be included, because another member may use it now.
+   * The addresses come from the settings and the member list. Two kinds are left out: this node's current address, and the
+   * addresses that this node already dials. This node's former address may be included, because another member may use it
+   * now.
    */
   #places(): readonly Address[] {
     const { members, listed, nodeId, isMet } = this.#options;

@@ -12,14 +12,14 @@ export interface DialResult {
 /**
  * Detects that a peer's process has exited, so that an election can begin without waiting for a timeout. After a lost
  * connection, this node dials the peer again, and this class looks at the result. It reports an exit only when it is sure,
- * because a false alarm would start a needless election. The possible results, and what each means:
+ * because a false alarm would start a needless election. The possible results of the dial:
  *
- *     nothing listens at the address         the process has ended
- *     another node answers                   the process has ended
- *     the same node answers                  nothing is reported: the connection was reset, or the node has started
- *                                            again and may lead already
- *     no answer                              nothing is reported: a network partition looks the same
- *     closed before the hello was answered   the next dial decides
+ *     nothing listens at the address         report an exit
+ *     a different node answers               report an exit
+ *     the peer answers                       report nothing: the connection was only reset, or the peer has
+ *                                            restarted and may already be the leader
+ *     no answer                              report nothing: the cause may be a network partition
+ *     closed during the handshake            wait for the result of the next dial
  *
  * An exit is reported at most once for each lost connection, and only within `detectMsMax` after the loss. A later report
  * would be useless, and the peer may have restarted and become leader again by then.

@@ -1,6 +1,6 @@
 /**
- * The Raft messages as bodies of frames. The method of the frame names the kind of message (see rpc/frame.ts). The body
- * does not name the sender and the receiver, because the hello of the connection has done so.
+ * The Raft messages as bodies of frames. The method of the frame names the kind of message (see rpc/frame.ts). The body does
+ * not name the sender and the receiver, because the connection's handshake (hello) has identified them.
  *
  *     RequestVote         = term varint, preVote u8, isTransfer u8, last id
  *     RequestVoteReply    = term varint, preVote u8, granted u8, wallMs varint
@@ -13,8 +13,11 @@
  *     id                  = term varint, index varint                terms and indexes are at most 2^52
  *     entry               = as in the log on disk: see raftlog/records.ts
  *
+ * - `isTransfer`: 1 if a leadership transfer caused the election.
+ * - `index` in AppendEntriesReply: if accepted, the logs match up to this index. Otherwise it is the index of `prev`.
  * - `hint`: the last entry of the follower that may also be in the leader's log.
- * - `context`: the number of the leader's read round. The reply repeats it, which confirms the reads of that round.
+ * - `context`: the number of the heartbeat round. The reply repeats it. Replies from a quorum confirm the reads that wait
+ *   for this round.
  * - `leaseMs`: the cluster's lease clock. `wallMs`: the sender's wall clock. In both, 0 means "no time".
  * - `revisionInUse`: the oldest revision that clients of the follower are reading. Sent from feature level 2 on.
  * - `held`: the last committed index that the leader has on its own disk.

@@ -112,9 +112,9 @@ export class ServerSecurity {
   }
 
   /**
-   * Checks whether the peer on `connection` may register the node `nodeId` as a member with the name and address in
-   * `profile`. Returns undefined if the peer's credentials allow this, and otherwise an error text. To rename a member, the
-   * peer needs a certificate that is valid for both the old and the new name.
+   * Checks that the credentials of `connection` allow its other end to act as the node `nodeId`, with the name and address
+   * in `profile`. Returns an error text, or undefined if they do. If `nodeId` is already a member under another name, the
+   * certificate must be valid for both the old and the new name.
    */
   problemOfClaim(connection: Link, nodeId: string, profile: Profile): string | undefined {
     const certificate = this.#peerTls && connection.socket.certificate;

@@ -50,10 +50,10 @@ export const restMs = 10;
  */
 export const sharedBytesMax = 4 * 1024 * 1024;
 /**
- * How long, in ms, a cached page that ends with the newest events may be reused for other watchers. This is about enough
- * time to send the page to many watchers.
+ * How long, in ms, a cached page (batch of events) may be reused for other watchers, if the page ends with the newest event.
+ * This is about enough time to send the page to many watchers.
  *
- * The time is short because such a page usually has few events. A watcher that asks for it later has fallen behind, and
- * needs larger pages to catch up.
+ * The time is short because such a page usually has few events. A watcher that needs these events later has fallen behind,
+ * and catches up faster with a new, larger page.
  */
 export const sharedMs = 5;

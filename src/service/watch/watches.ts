@@ -56,11 +56,15 @@ const firstChange = 2;
 
 /**
  * Serves the watches on one node, leader or follower, independently of the network protocol. Each watcher gets its events in
- * order and exactly once, until it is closed or fails. A watcher moves between these states:
+ * order and exactly once, until it is closed or fails. Events are sent in batches, called pages. A watcher has these states:
  *
- *     idle --a watched key changes--> ready --a page with events--> paused --resume--> ready --no more events--> idle
- *     ready --its events are not in memory--> behind --they are loaded--> catching up --a page--> paused
- *     paused --resume, if many watchers share its key prefix--> resting --some milliseconds--> ready
+ * - idle: it has no events to send. It becomes ready when a watched key changes.
+ * - ready: it waits for its turn to send a page, and is then paused. If it has no more events, it becomes idle.
+ * - paused: it has sent a page. It becomes ready when the client asks for more (`resume`).
+ * - behind: its next events are not in memory, so it cannot be ready. It waits until they are loaded from the store.
+ * - catching up: its events are loaded. It waits for its turn to send a page, and is then paused.
+ * - resting: after `resume`, it waits a few ms before it becomes ready. This happens if many watchers share its key prefix,
+ *   so that they can share the next page.
  */
 export class Watches implements HistoryListener {
   readonly #options: WatchesOptions;
