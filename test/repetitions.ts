@@ -1,0 +1,7 @@
+/**
+ * Chooses how often a test repeats one kind of check, such as the number of its random seeds. `make test` must end within
+ * 15 minutes, and uses `usual`. `make test SLOW=1` uses `thorough`.
+ */
+export function repetitions(usual: number, thorough: number): number {
+  return process.env["SLOW"] === "1" ? thorough : usual;
+}
