@@ -52,6 +52,15 @@ describe("with -o json", () => {
     expect(objectsIn(out + err).at(-1).error?.code ?? "").toBe(code);
   });
 
+  test("the warnings of init and of a check of the configuration are JSON, too", async () => {
+    const world = new World();
+    const made = await world.run("init", "-", "--servers", "a,b", "--me", "a", "-o", "json");
+    world.files.set("two.yml", toUtf8(objectsIn(made.out)[0].text));
+    const checked = await world.run("server", "--check-config", "two.yml", "-o", "json");
+    for (const { err } of [made, checked])
+      expect(objectsIn(err)[0]).toEqual({ note: expect.stringMatching(/^warning: /) });
+  });
+
   test("the error of a request has its outcome, and a note is an object, too", async () => {
     const world = new World();
     world.client.failure = new KVError("not-done", "Deadline", "late");

@@ -8,6 +8,7 @@ import { toUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
+import { stderrFor } from "../output/messages.ts";
 import { NewFile } from "../output/new-file.ts";
 import { jsonLine } from "../output/output.ts";
 import { type Answers, configurationOf } from "./init-file.ts";
@@ -60,7 +61,8 @@ export const initCommand: Command = {
     // Validate the file as if for the first server in its list (`me: 0`). The file itself may say `me: hostname`, which
     // would fail here if this machine is not in the list.
     const { warnings } = parseServerConfig(text, path, new GivenSettings({}, new Map([["me", "0"]])));
-    for (const warning of warnings) context.stderr.write(`kvraft: warning: ${warning}\n`);
+    const stderr = stderrFor(call.settings.format, context.stderr);
+    for (const warning of warnings) stderr.write(`kvraft: warning: ${warning}\n`);
     if (path !== "-") await writeNewFile(path, text);
     if (call.settings.format === "json") context.stdout.write(jsonLine({ file: path, text }));
     else context.stdout.write(path === "-" ? text : nextSteps(path, answers));

@@ -6,6 +6,7 @@ import type { KVServer, KVServerOptions } from "../../server/kv-server.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
+import { stderrFor } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
 import { ServerLog } from "./log.ts";
 import { notifySystemd } from "./notify-systemd.ts";
@@ -67,9 +68,10 @@ export const serverCommand: Command = {
     const join = joinOf(call);
     if (!call.flags.has("check-config"))
       return runWithLog(context, source, { join, endsWithStdin: call.flags.has("exit-with-stdin") });
-    const config = await readServerConfig(context, source);
+    const formatted = { ...context, stderr: stderrFor(call.settings.format, context.stderr) };
+    const config = await readServerConfig(formatted, source);
     checkJoin(join, config);
-    await checkCredentials(context, config);
+    await checkCredentials(formatted, config);
     printDone(context, call.settings, "OK", { valid: true });
     return exitStatus.done;
   },
