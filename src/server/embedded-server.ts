@@ -32,5 +32,5 @@ export async function startKVServer(
   // Replace the worker threads of `realEnv` with those of the embedded database (`envOf`), which do the same work. The
   // threads of `realEnv` cannot be used here: they run main.ts, which is not in the npm package.
   const { workers } = envOf({});
-  return KVServer.start(config, { ...options, env: { ...realEnv(), workers } });
+  return KVServer.start({ ...config, http: undefined }, { ...options, env: { ...realEnv(), workers } });
 }

@@ -164,11 +164,13 @@ export class ServerPorts {
 }
 
 /** Returns a text for the log: where the server listens, and at which addresses others reach it. */
-export function describePorts({ servers, me, listen, peerListen }: ServerConfig): string {
+export function describePorts({ servers, me, listen, peerListen, http }: ServerConfig): string {
   const address = servers[me]!;
-  const text = `listens on ${describePort(listen, address)}`;
-  if (address.peerPort === undefined) return text;
-  return `${text}; for other members on ${describePort(peerListen, peerAddressOf(address))}`;
+  const parts = [`listens on ${describePort(listen, address)}`];
+  if (address.peerPort !== undefined)
+    parts.push(`for other members on ${describePort(peerListen, peerAddressOf(address))}`);
+  if (http !== undefined) parts.push(`HTTP address ${formatAddress(http.listen)}`);
+  return parts.join("; ");
 }
 
 function describePort(listen: Address | undefined, address: Address): string {
