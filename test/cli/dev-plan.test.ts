@@ -58,6 +58,7 @@ test("the next run continues the cluster in the folder, with the same servers an
   for (const me of plan.servers.keys()) {
     const { config } = parseServerConfig(devServerConfig(plan, me), "x");
     expect([config.me, config.servers, config.dataDir]).toEqual([me, plan.servers, `d/server${me + 1}`]);
+    expect(config.http?.listen).toEqual({ host: "127.0.0.1", port: plan.httpPorts[me]! });
   }
   const again = await planDevCluster(world, "d", undefined, machine(undefined, ["d/server2"]));
   expect([portsOf(again), again.notes, again.clusterId]).toEqual([portsOf(plan), [], "00000000000000c1"]);

@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { parse } from "yaml";
 import { Histogram } from "../../src/lib/histogram.ts";
 import { by, Exposition } from "../../src/server/monitor/exposition.ts";
 import { isReady } from "./scrape.ts";
@@ -56,5 +57,24 @@ test("every metric in the dashboard, the alert rules and the manual exists, and 
     expect(named.length).toBeGreaterThan(20);
     expect(named.filter((name) => !names.has(name))).toEqual([]);
   }
+  for (const [, name] of families) {
+    expect(body).toMatch(new RegExp(`^# HELP ${name} \\S.*\\.$`, "m"));
+    expect(name).not.toMatch(/_(ms|milliseconds|[kmg]i?b|percent)(_|$)/);
+  }
   expect(body).not.toMatch(/ (NaN|-?Infinity|undefined)$/m);
+});
+
+test("the dashboard and the alert rules can be read, and each panel and rule is complete", async () => {
+  const { panels } = await Bun.file("ops/monitoring/dashboard.json").json();
+  const charts = panels.filter(({ type }: { type: string }) => type !== "row");
+  expect(charts.length).toBeGreaterThan(10);
+  for (const { title, targets } of charts) expect(targets[0].expr, title).toMatch(/kvraft/);
+  const [{ rules }] = parse(await Bun.file("ops/monitoring/alerts.yml").text()).groups;
+  expect(rules).toHaveLength(22);
+  const text = expect.any(String);
+  for (const rule of rules)
+    expect(rule).toMatchObject({
+      ...{ alert: text, expr: text, labels: { severity: text } },
+      annotations: { summary: text, description: text },
+    });
 });

@@ -1,6 +1,6 @@
 import { expect, spyOn, test } from "bun:test";
 import { RawClient } from "../service/raw-client.ts";
-import { failing, isReady, metric } from "./scrape.ts";
+import { failing, isReady, metric, sumOf } from "./scrape.ts";
 import { World } from "./world.ts";
 
 // Goal: metrics, checks, log and status tell what really happens. Method: real servers in virtual time.
@@ -90,6 +90,38 @@ test("a leader that loses its quorum warns, and is not ready within three second
   expect(leader.warnings.filter((line) => /no leader for|out of reach/.test(line))).toHaveLength(3);
   expect(failing(leader)["caught-up"]).toMatch(/\d+ ms out of date/);
   expect(failing(leader, "live")).toEqual({});
+});
+
+test("a follower is not ready within three seconds after it has lost its leader and its majority", async () => {
+  const { world, leader, followers } = await cluster();
+  for (const machine of [leader, followers[0]!]) machine.mute(true);
+  await world.until(() => "leader" in failing(followers[1]!), "the follower is not ready", 3000);
+});
+
+test("the metrics of keys, watches, leases, the log and the network follow the work of a client", async () => {
+  const { world, leader, client, followers } = await cluster();
+  const valuesOf = (...names: string[]) => names.map((name) => metric(leader, name));
+  const growing = ["network_sent_bytes_total", "network_received_bytes_total"];
+  const sums = () => growing.map((name) => sumOf(leader, name));
+  const before = sums();
+  const watch = client.watch({ prefix: "a", from: 1 });
+  const revision = await world.wait(client.put("a", "v".repeat(10_000)));
+  await world.wait(watch[Symbol.asyncIterator]().next());
+  expect(valuesOf("revision", "watches", "watch_connections", "watches_behind")).toEqual([revision, 1, 1, 0]);
+  for (const [at, sum] of sums().entries()) expect(sum - before[at]!, growing[at]).toBeGreaterThan(10_000);
+  for (const name of ["log_bytes", 'memory_bytes{part="memtables"}'])
+    expect(metric(leader, name), name).toBeGreaterThan(10_000);
+
+  const id = await world.wait(client.leases.grant({ ttlMs: 60_000 }));
+  await world.wait(client.leases.renew(id));
+  expect(valuesOf("leases", "leases_granted_total", "leases_renewed_total")).toEqual([1, 1, 1]);
+  await world.wait(client.leases.revoke(id));
+  expect(valuesOf("leases", "leases_ended_total")).toEqual([0, 1]);
+
+  followers[0]!.crash();
+  await world.wait(client.compact(revision));
+  expect(metric(leader, "compact_revision")).toBe(revision);
+  expect(sumOf(leader, "peer_lag_entries")).toBeGreaterThan(0);
 });
 
 test("a stalled log shows in metrics, checks, log and status, and ends the leadership", async () => {

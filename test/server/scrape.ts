@@ -20,3 +20,11 @@ export function failing(machine: Machine, kind: "live" | "ready" = "ready"): Rec
 export function isReady(machine: Machine): boolean {
   return Object.keys(failing(machine)).length === 0;
 }
+
+/** Returns the sum of all samples of a metric, whatever their labels are. */
+export function sumOf(machine: Machine, name: string): number {
+  const samples = machine
+    .server!.monitor.scrape()
+    .body.matchAll(new RegExp(`^kvraft_${name}\\b\\S* (.+)$`, "gm"));
+  return [...samples].reduce((sum, [, value]) => sum + Number(value), 0);
+}

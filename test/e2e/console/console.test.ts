@@ -90,6 +90,14 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await expectAccessible();
   });
 
+  test("shows the lag of a follower that has stopped", async () => {
+    const follower = (await cluster.awaitLeader()) === 1 ? 2 : 1;
+    cluster.pause(follower);
+    await client.put("load", "2");
+    await see(/Unreachable[1-9]/, "tr").finally(() => cluster.resume(follower));
+    await see("3 of 3 healthy", "header");
+  });
+
   test("downloads a backup that kvraft accepts", async () => {
     const downloads: Download[] = [];
     page.on("download", (download) => downloads.push(download));
