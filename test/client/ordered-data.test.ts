@@ -56,8 +56,8 @@ test("a scan sees one revision while the leader stops and other programs write",
   const scan = client.scan({ prefix: "scan/" });
   let count = 0;
   for await (const { keyText, valueText } of scan) {
-    expect(keyText).toBe(`scan/${String(count).padStart(5, "0")}`);
-    expect(valueText.startsWith("old")).toBe(true);
+    const isRight = keyText === `scan/${String(count).padStart(5, "0")}` && valueText.startsWith("old");
+    if (!isRight) throw new Error(`row ${count} of the scan is ${keyText}=${valueText}`);
     if (count === 100) {
       await client.batch([
         { type: "delete", key: "scan/15000" },

@@ -269,7 +269,7 @@ test("a session with a date from a server without lease time never opens, so non
   // From now on the client knows the lease time, whatever the hello of its connection told. It needs no refusal to
   // learn the time.
   leader!.take();
-  await cluster.run(sessionIdleMsMax + 1);
+  cluster.clock.run(sessionIdleMsMax + 1);
   const later = puts(cluster, "c=3");
   await cluster.runUntil(() => later[0]!.isSettled);
   expect([results(later), leader!.requests.length]).toEqual([["OK"], 1]);
