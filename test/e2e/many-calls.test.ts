@@ -12,7 +12,7 @@ const program = join(import.meta.dir, "programs/many-calls.ts");
 const count = 200_000;
 
 test("one client completes 200,000 gets or puts that start at once, with less than 300 MB of memory", async () => {
-  await using cluster = await Cluster.start({});
+  await using cluster = await Cluster.start({ nodes: 1 });
   for (const what of ["get", "put"]) {
     const child = track(
       Bun.spawn([process.execPath, program, cluster.ports.join(","), what, String(count)], {

@@ -9,7 +9,9 @@ const [ports, what, countText] = process.argv.slice(2) as [string, string, strin
 const count = Number(countText);
 const addresses = ports.split(",").map((port) => ({ host: "127.0.0.1", port: Number(port) }));
 const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 60_000 });
-for (let key = 0; key < 1000; key++) await client.put(`k${key}`, "0123456789");
+await client.batch(
+  Array.from({ length: 1000 }, (_, at) => ({ type: "put", key: `k${at}`, value: "0123456789" })),
+);
 
 Bun.gc(true);
 const before = process.memoryUsage().rss;
