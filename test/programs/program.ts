@@ -3,7 +3,7 @@
  * arguments, and then has nothing left to do. It prints one JSON line for each call with a known result, and one line
  * at its end.
  *
- *     bun program.ts SEED PORTS STEPS
+ *     bun program.ts SEED PORTS STEPS [MS]
  */
 import { clientEndsOf, type KVClient, KVError, makeKVClient } from "../../src/client/kv-client.ts";
 import { Prng } from "../../src/env/prng.ts";
@@ -20,7 +20,7 @@ const otherMsMax = 12_000;
  */
 const stepsMsMax = 45_000;
 
-const [seedText, portsText, stepsText] = process.argv.slice(2) as [string, string, string];
+const [seedText, portsText, stepsText, msText] = process.argv.slice(2) as [string, string, string, string?];
 const prng = new Prng(Number(seedText));
 const ports = portsText.split(",").map(Number);
 const keys = Array.from({ length: 6 }, (_, at) => `p${seedText}/${at}`);
@@ -167,7 +167,7 @@ async function step(): Promise<void> {
 
 Bun.gc(true);
 const before = process.memoryUsage().rss;
-const endMs = performance.now() + stepsMsMax;
+const endMs = performance.now() + Math.min(stepsMsMax, Number(msText ?? stepsMsMax));
 for (let count = 0; count < Number(stepsText) && performance.now() < endMs; count++) {
   const one = step();
   // Sometimes the next call begins before this one has ended.

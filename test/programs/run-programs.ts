@@ -31,24 +31,29 @@ interface End {
   readonly grownBytes: number;
 }
 
-/** Runs one program after the other for the given time, while servers are killed and replaced. */
+/**
+ * Runs one program after the other for the given time, while servers are killed and replaced. The last program may
+ * continue with its steps for `overtimeMs` after that.
+ */
 export async function runPrograms(
   seed: number,
   durationMs: number,
   print: (line: string) => void,
+  overtimeMs = Number.POSITIVE_INFINITY,
 ): Promise<ProgramsReport> {
   const prng = new Prng(seed);
   const problems: string[] = [];
   const counts = { programs: 0, calls: 0, operations: 0, successes: 0 };
-  const untilMs = performance.now() + durationMs;
   await using cluster = await Cluster.start({ timings });
+  const untilMs = performance.now() + durationMs;
   const harm = new Harm(cluster, prng);
   for (let number = seed; performance.now() < untilMs && problems.length === 0; number++) {
     const over = new AbortController();
     // In some runs a new cluster takes the place of the old one while the program runs. Then no later call of the
     // program may succeed.
     const harming = harm.run(prng.chance(1, 5), over.signal);
-    const { operations, end, status } = await runProgram(number, harm.ports);
+    const leftMs = untilMs + overtimeMs - performance.now();
+    const { operations, end, status } = await runProgram(number, harm.ports, leftMs);
     over.abort();
     await harming;
     counts.programs++;
@@ -73,12 +78,16 @@ const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" 
 async function runProgram(
   seed: number,
   ports: readonly number[],
+  stepsMs: number,
 ): Promise<{ operations: Operation[]; end: End | undefined; status: number }> {
   const child = track(
-    Bun.spawn([process.execPath, program, String(seed), ports.join(","), String(stepsOfProgram)], {
-      stdout: "pipe",
-      stderr: "inherit",
-    }),
+    Bun.spawn(
+      [process.execPath, program, String(seed), ports.join(","), String(stepsOfProgram), String(stepsMs)],
+      {
+        stdout: "pipe",
+        stderr: "inherit",
+      },
+    ),
   );
   const timer = setTimeout(() => child.kill("SIGKILL"), programMsMax);
   // The program has closed its clients when it prints its last line. Its output ends only when the process ends.
