@@ -182,7 +182,8 @@ export class MemorySocket implements Socket {
   peer: MemorySocket | undefined = undefined;
   handler: SocketHandler | undefined = undefined;
   /** Bytes that were written and not delivered yet. */
-  #flight: number[] = [];
+  #flight: Bytes[] = [];
+  #flightBytes = 0;
   #isScheduled = false;
   #mustDrain = false;
   #isShut = false;
@@ -205,12 +206,26 @@ export class MemorySocket implements Socket {
     const bytes = memory.subarray(from, to);
     if (this.#isDead || this.#isShut) return -1;
     this.writeCount++;
-    const room = Math.min(bytes.length, this.#capacityBytes - this.#flight.length);
+    const room = Math.min(bytes.length, this.#capacityBytes - this.#flightBytes);
     const count = this.#prng.chance(1, 2) ? room : this.#prng.int(0, room);
-    for (const byte of bytes.subarray(0, count)) this.#flight.push(byte);
+    this.#flight.push(new Uint8Array(bytes.subarray(0, count)));
+    this.#flightBytes += count;
     this.#mustDrain = count < bytes.length;
     this.#deliverSoon();
     return count;
+  }
+
+  #takeFromFlight(count: number): Bytes {
+    const taken = new Uint8Array(count);
+    for (let at = 0; at < count; ) {
+      const chunk = this.#flight.shift()!;
+      const length = Math.min(chunk.length, count - at);
+      taken.set(chunk.subarray(0, length), at);
+      if (length < chunk.length) this.#flight.unshift(chunk.subarray(length));
+      at += length;
+    }
+    this.#flightBytes -= count;
+    return taken;
   }
 
   shutdown(): void {
@@ -252,6 +267,7 @@ export class MemorySocket implements Socket {
     if (this.#isDead) return;
     this.#isDead = true;
     this.#flight = [];
+    this.#flightBytes = 0;
     this.#clock.soon(() => this.handler?.closed(reason));
   }
 
@@ -266,16 +282,16 @@ export class MemorySocket implements Socket {
 
   #deliver(): void {
     if (this.#isDead || !this.isRead || this.isSilent) return;
-    if (this.#flight.length > 0) {
-      const count = this.#prng.int(1, this.#flight.length);
-      this.peer?.handler?.data(new Uint8Array(this.#flight.splice(0, count)));
+    if (this.#flightBytes > 0) {
+      const count = this.#prng.int(1, this.#flightBytes);
+      this.peer?.handler?.data(this.#takeFromFlight(count));
     }
     if (this.#isDead) return;
     if (this.#mustDrain) {
       this.#mustDrain = false;
       this.handler?.drain();
     }
-    if (this.#flight.length > 0 || this.#mustDrain) this.#deliverSoon();
+    if (this.#flightBytes > 0 || this.#mustDrain) this.#deliverSoon();
     else if (this.#isShut && !this.#isEndTold) this.#tellEnd();
   }
 
