@@ -1,4 +1,5 @@
 import { assert } from "../../src/lib/assert.ts";
+import type { Raft } from "../../src/raft/raft.ts";
 import type { Configuration, Entry, NodeId } from "../../src/raft/types.ts";
 import type { Node } from "./cluster.ts";
 import { decodeConfiguration } from "./configuration-text.ts";
@@ -46,10 +47,13 @@ export class MajorityChecker {
 
   /** `last` is the last committed entry, or undefined when there is none. */
   check(last: Entry | undefined): void {
-    const nodes = [...this.#nodes.values()];
-    const decided = this.#decided ?? nodes.find(({ founding }) => founding.incoming.length > 0)?.founding;
+    let decided = this.#decided;
+    const cores: Raft[] = [];
+    for (const { raft, founding } of this.#nodes.values()) {
+      if (decided === undefined && founding.incoming.length > 0) decided = founding;
+      if (raft !== undefined) cores.push(raft);
+    }
     assert(decided !== undefined, "the cluster has a first configuration");
-    const cores = nodes.flatMap(({ raft }) => raft ?? []);
     this.#majorities.check(cores, decided, last);
   }
 }

@@ -94,7 +94,8 @@ export class Process {
   }
 }
 
-const nameOf = (one: Process, other: Process) => [one.id, other.id].sort().join(" ");
+const nameOf = (one: Process, other: Process) =>
+  one.id < other.id ? `${one.id} ${other.id}` : `${other.id} ${one.id}`;
 
 export class AdmissionNet {
   readonly clock = new ManualClock();
@@ -181,8 +182,8 @@ export class AdmissionNet {
 
   #dialAll(from: Process): void {
     for (const to of this.processes) {
-      const name = nameOf(from, to);
       if (from.nodeId === to.nodeId || !to.isUp || to.pausedUntilMs > this.nowMs) continue;
+      const name = nameOf(from, to);
       if (this.#links.has(name) || this.#cuts.has(name) || this.#dialsAtMs.get(name)! > this.nowMs) continue;
       if (from.admission.refusalOf(to.nodeId, to.id) ?? to.admission.refusalOf(from.nodeId, from.id))
         continue;

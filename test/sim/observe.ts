@@ -139,10 +139,8 @@ Raft.prototype.step = function (this: Raft, message: Message): string | undefine
   const by = meet(this);
   by?.heard(this, message);
   const problem = step.call(this, message);
-  assert(
-    problem === undefined || by === undefined,
-    `what members send each other is never refused: ${describeMessage(message)}: ${problem}`,
-  );
+  if (problem !== undefined && by !== undefined)
+    assert(false, `what members send each other is never refused: ${describeMessage(message)}: ${problem}`);
   observer()?.stepped(this);
   return problem;
 };

@@ -483,6 +483,8 @@ export class RaftChecker {
    * the configuration of that moment. So a new configuration counts from the next check on.
    */
   #checkContact(life: Life, configuration: Configuration): void {
+    // A quorum was found in this tick already.
+    if (life.quorumAtTick === life.ticks) return;
     if (dumbQuorum(configuration, this.#heardWithin(life, this.#electionTicksMin)))
       life.quorumAtTick = life.ticks;
     assert(
@@ -512,10 +514,11 @@ export class RaftChecker {
     for (const peer of life.matches.keys()) if (!raft.progress.has(peer)) life.matches.delete(peer);
     for (const [peer, { match }] of raft.progress) {
       const before = life.matches.get(peer) ?? 0;
-      assert(
-        match >= before,
-        `${life.id} knew that ${peer} has the log up to ${before}, and now only up to ${match}`,
-      );
+      if (match < before)
+        assert(
+          false,
+          `${life.id} knew that ${peer} has the log up to ${before}, and now only up to ${match}`,
+        );
       if (match > before) life.matches.set(peer, match);
     }
   }

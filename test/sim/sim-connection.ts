@@ -108,13 +108,13 @@ export class SimSocket implements Socket {
   }
 
   write(memory: Bytes, from = 0, to = memory.length): number {
-    const bytes = memory.subarray(from, to);
     if (this.isGone || this.#isShut) return -1;
+    const length = to - from;
     const { weather, chop } = this.#sky;
-    let count = Math.min(bytes.length, capacityBytes - this.out.inFlightBytes);
+    let count = Math.min(length, capacityBytes - this.out.inFlightBytes);
     if (weather.isChopped && count > 0 && chop.chance(1, 4)) count = chop.int(0, count);
-    if (count > 0) this.out.push("data", bytes.slice(0, count), this.process.nowMs);
-    if (count < bytes.length) {
+    if (count > 0) this.out.push("data", memory.slice(from, from + count), this.process.nowMs);
+    if (count < length) {
       this.#mustDrain = true;
       if (this.out.inFlightBytes === 0) this.roomAgain(this.process.nowMs);
     }
@@ -278,7 +278,7 @@ export class Direction {
   #schedule(): void {
     if (this.#event !== undefined || this.#isWaiting) return;
     const receiver = this.#sender.peer;
-    const [first] = this.#queue;
+    const first = this.#queue[0];
     const { timeline, chop } = this.#sky;
     let atMs: number;
     if (this.#rest.length > 0) atMs = timeline.nowMs + between(chop, 0, pieceGapMsMax);

@@ -198,7 +198,7 @@ export class SimDisk {
 
   write(file: SimFile, path: string, offset: number, bytes: Bytes): UnsyncedWrite {
     this.counts.writes++;
-    if (offset + bytes.length > file.bytes.length && this.#weather.isFull) {
+    if (this.#weather.isFull && offset + bytes.length > file.bytes.length) {
       file.write(offset, bytes.subarray(0, this.#prng.int(0, bytes.length)));
       this.#needRoom("write", path);
     }

@@ -84,7 +84,7 @@ class GrowingBytes {
     const limit = offset + bytes.length;
     if (limit > this.#bytes.length) {
       const grown = new Uint8Array(Math.max(limit, 2 * this.#bytes.length));
-      grown.set(this.view());
+      grown.set(this.#bytes);
       this.#bytes = grown;
     }
     this.#bytes.set(bytes, offset);

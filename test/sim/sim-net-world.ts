@@ -106,11 +106,13 @@ export class Side implements SocketHandler {
   readonly told: string[] = [];
   readonly pieces: Bytes[] = [];
   readonly timesMs: number[] = [];
-  rest: Bytes = new Uint8Array(0);
   isInside = false;
   onData: (() => void) | undefined;
   readonly #world: World;
   readonly #socket: Socket;
+  /** All bytes that were given to `send`, and how many of them the socket has taken. */
+  readonly #output = new ByteWriter();
+  #takenBytes = 0;
   readonly #parser = new FrameParser(32 * 1024 * 1024);
   /** The numbers of the frames that have arrived: see `numbered`. */
   readonly numbers: number[] = [];
@@ -122,6 +124,11 @@ export class Side implements SocketHandler {
 
   get socket(): Socket {
     return this.#socket;
+  }
+
+  /** The bytes that wait for room. */
+  get rest(): Bytes {
+    return this.#output.view().subarray(this.#takenBytes);
   }
 
   get received(): Bytes {
@@ -141,7 +148,7 @@ export class Side implements SocketHandler {
 
   /** Writes all bytes, as room becomes free. */
   send(bytes: Bytes): void {
-    this.rest = concatBytes([this.rest, bytes]);
+    this.#output.raw(bytes);
     this.#pump();
   }
 
@@ -172,7 +179,7 @@ export class Side implements SocketHandler {
   #pump(): void {
     if (this.rest.length === 0) return;
     const count = this.inside(() => this.#socket.write(this.rest));
-    this.rest = this.rest.subarray(Math.max(count, 0));
+    this.#takenBytes += Math.max(count, 0);
   }
 
   #note(what: string): void {

@@ -718,8 +718,11 @@ export class Simulation implements Observer {
 
   isAside(): boolean {
     const { running } = this.timeline;
-    const isIt = ({ process }: SimMachine) => process !== undefined && process === running;
-    return [...this.#copies.keys(), ...this.#foreigners].some(isIt);
+    if (running === undefined) return false;
+    for (const { process } of this.#foreigners) if (process === running) return true;
+    if (this.#copies.size === 0) return false;
+    for (const { process } of this.#copies.keys()) if (process === running) return true;
+    return false;
   }
 
   /** The former core of the machine is over. */

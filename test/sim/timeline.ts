@@ -57,14 +57,18 @@ export class Timeline {
 
   /** Runs the next event, and all promises that settle because of it. Returns false when there is no event. */
   runNext(): boolean {
-    for (let event = this.#pop(); event !== undefined; event = this.#pop()) {
+    for (let event = this.#heap[0]; event !== undefined; event = this.#heap[0]) {
       const { owner, run } = event;
-      if (run === undefined || owner?.isAlive === false) continue;
-      if (owner !== undefined && owner.busyUntilMs > event.atMs) {
-        event.atMs = owner.busyUntilMs;
-        this.#push(event);
+      if (run === undefined || owner?.isAlive === false) {
+        this.#removeFirst();
         continue;
       }
+      if (owner !== undefined && owner.busyUntilMs > event.atMs) {
+        event.atMs = owner.busyUntilMs;
+        this.#replaceFirst(event);
+        continue;
+      }
+      this.#removeFirst();
       this.#nowMs = event.atMs;
       event.run = undefined;
       this.#running = owner;
@@ -88,22 +92,24 @@ export class Timeline {
     heap[at] = event;
   }
 
-  #pop(): Event | undefined {
+  #removeFirst(): void {
+    const last = this.#heap.pop()!;
+    if (this.#heap.length > 0) this.#replaceFirst(last);
+  }
+
+  /** Puts the event at the top of the heap, and lets it sink to its place. */
+  #replaceFirst(event: Event): void {
     const heap = this.#heap;
-    const first = heap[0];
-    const last = heap.pop();
-    if (last === undefined || heap.length === 0) return first;
     let at = 0;
     for (;;) {
       let child = 2 * at + 1;
       if (child >= heap.length) break;
       if (child + 1 < heap.length && isBefore(heap[child + 1]!, heap[child]!)) child++;
-      if (!isBefore(heap[child]!, last)) break;
+      if (!isBefore(heap[child]!, event)) break;
       heap[at] = heap[child]!;
       at = child;
     }
-    heap[at] = last;
-    return first;
+    heap[at] = event;
   }
 }
 
