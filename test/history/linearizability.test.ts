@@ -1,6 +1,7 @@
 import { describe, expect, test } from "bun:test";
 import type { Prng } from "../../src/env/prng.ts";
 import { eachSeed } from "../leveldb/seed.ts";
+import { repetitions } from "../repetitions.ts";
 import { checkLinearizable } from "./linearizability.ts";
 import { historyOf } from "./notation.ts";
 import type { Operation } from "./operation.ts";
@@ -178,7 +179,8 @@ describe("histories with 10,000 operations", () => {
   test.each(Object.entries(long))(
     "%s: linearizable at first, and not linearizable with one wrong read",
     (_, options) => {
-      eachSeed(2, (prng) => {
+      // With few values, the proof that no order exists takes seconds.
+      eachSeed(options.values === undefined ? 2 : repetitions(1, 2), (prng) => {
         const history = shuffled(prng, randomHistory(prng, options));
         expect(checkLinearizable(history)).toEqual({ ok: true });
         const stale = withStaleRead(prng, history) ?? withStaleRead(prng, history);

@@ -1,10 +1,11 @@
 import { expect, test } from "bun:test";
+import { repetitions } from "../repetitions.ts";
 import { type Coverage, noCoverage, RandomRun } from "./random-run.ts";
 
 /** `SEED` is the first seed, and `RUNS` is the number of seeds. */
 const { SEED = "1", RUNS } = process.env;
 const seed = Number(SEED);
-const runs = Number(RUNS ?? 400);
+const runs = Number(RUNS ?? repetitions(250, 400));
 /** Events that need several faults at once. */
 const rare: readonly (keyof Coverage)[] = ["configurationsReplaced", "logsBegunAnew", "crashesWhileSwapped"];
 

@@ -5,6 +5,7 @@ import { KVClient } from "../../src/client/kv-client.ts";
 import type { ListedServer } from "../../src/config/config.ts";
 import { readIdentity } from "../../src/replica/folder/identity.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";
+import { repetitions } from "../repetitions.ts";
 import { type Machine, World } from "./world.ts";
 
 const at = (port: number, peerPort?: number): ListedServer => ({
@@ -89,7 +90,7 @@ test("members can get a separate port one after the other, and give it up again"
 });
 
 test("members that all move at the same time find each other, also at former ports of other members", async () => {
-  await eachSeedLater(6, async (prng, seed) => {
+  await eachSeedLater(repetitions(3, 6), async (prng, seed) => {
     const world = new World(3, seed);
     const ports = [7001, 7002, 7003, 8001, 8002, 8003, 9001];
     let servers = [at(7001, 8001), at(7002), at(7003, 8003)];

@@ -14,6 +14,7 @@ import type { Watcher, WatchSink } from "../../src/service/watch/watcher.ts";
 import { Watches } from "../../src/service/watch/watches.ts";
 import { Replica } from "../kv/replica.ts";
 import { eachSeed } from "../leveldb/seed.ts";
+import { repetitions } from "../repetitions.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 // Goal: each watcher gets exactly its events, whenever it reads, within the limits of time and memory.
@@ -204,7 +205,7 @@ function drawOptions(prng: Prng, revision: number): WatchOptions {
 }
 
 test("watchers get the events of the model through pauses, compactions and state transfers", () => {
-  eachSeed(12, (prng) => {
+  eachSeed(repetitions(6, 12), (prng) => {
     const scene = new Scene();
     const { watches, clock, leader } = scene;
     clock.lookMs = prng.pick([0.01, 0.3]);

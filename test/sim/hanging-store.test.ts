@@ -1,4 +1,5 @@
 import { expect, test } from "bun:test";
+import { repetitions } from "../repetitions.ts";
 import { calmWorld } from "./calm-world.ts";
 import type { Incident, Target } from "./plan.ts";
 import { Simulation } from "./simulation.ts";
@@ -39,7 +40,7 @@ function run(seed: number, target: Target): { readonly slowestMs: number; readon
 }
 
 test("a leader whose store hangs transfers its leadership, so clients are answered soon", () => {
-  for (let seed = 1; seed <= 4; seed++) {
+  for (let seed = 1; seed <= repetitions(2, 4); seed++) {
     const { slowestMs, hangingLeaders } = run(seed, "leader");
     expect([seed, slowestMs]).toEqual([seed, Math.min(slowestMs, answerMsMax)]);
     // Otherwise the clients had nothing to wait for.
