@@ -109,7 +109,7 @@ for (const [name, [count, number, write]] of Object.entries(bursts))
       if (sent > 0) rest = rest.subarray(sent);
       const [askedMs, had] = [processorMs(), other!.received];
       other!.send(getOf("key", id));
-      while (other!.received === had && !other!.isClosed) await Bun.sleep(0);
+      while (other!.received === had && !other!.isClosed) await Bun.sleep(1);
       waits.push(processorMs() - askedMs);
       if (sender!.received > heard || sent > 0) quietAtMs = performance.now();
       heard = sender!.received;
@@ -166,7 +166,7 @@ test("connections that pose as peers and send as much as they can do not unseat 
     }
     const [askedMs, had] = [processorMs(), other.received];
     other.send(getOf("key", id));
-    while (other.received === had && !other.isClosed) await Bun.sleep(0);
+    while (other.received === had && !other.isClosed) await Bun.sleep(1);
     longestMs = Math.max(longestMs, processorMs() - askedMs);
   }
   for (const { stranger } of strangers) stranger.end();

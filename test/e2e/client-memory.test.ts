@@ -89,7 +89,7 @@ test("a small write does not keep the memory of the large request that arrived w
     );
     const heard = stranger!.received;
     await sendAll(stranger!, concatBytes([put, refused]));
-    while (stranger!.received === heard && !stranger!.isClosed) await Bun.sleep(0);
+    while (stranger!.received === heard && !stranger!.isClosed) await Bun.sleep(1);
   }
   const after = resident();
   process.stdout.write(`800 small writes with 160 MiB around them: ${before} MiB before, ${after} after\n`);

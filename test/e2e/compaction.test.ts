@@ -1,6 +1,7 @@
 import { afterAll, expect, test } from "bun:test";
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { repetitions } from "../repetitions.ts";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { expectEqualStates } from "./node-states.ts";
@@ -14,7 +15,8 @@ import { until } from "./wait.ts";
 afterAll(cleanUp);
 
 const kibibyte = 1024;
-const puts = { name: "few", count: 30_000, keys: 100, valueBytes: 500 };
+/** The puts must write more than four times the size that a folder may have. */
+const puts = { name: "few", count: repetitions(18_100, 30_000), keys: 100, valueBytes: 500 };
 
 test("many puts to few keys leave small folders, and every node restarts from its folder", async () => {
   await using cluster = await Cluster.start({ limits: smallLimits });

@@ -20,10 +20,12 @@ test("the leader is killed with -9 under load, 20 times", async () => {
   const gaps: number[] = [];
   for (let kill = 0; kill < 20; kill++) {
     const leader = await cluster.awaitLeader();
-    await Bun.sleep(100);
+    await workload.speedUp();
+    await Bun.sleep(50);
     await cluster.kill9(leader);
     // The longest wait of all writers counts.
     gaps.push(Math.max(...(await workload.gaps())));
+    workload.slowDown();
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
   }

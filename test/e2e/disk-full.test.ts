@@ -75,9 +75,11 @@ describe("a node whose log cannot be written stops with status 1 and a clear las
         dataDir: (index) => join(index === 0 ? disk : ordinary, `server${index + 1}`),
       });
       const client = cluster.client({ timeoutMs: 10_000 });
-      for (let number = 0; number < 500; number++)
-        await client.put(`key ${number}`, String(number).padStart(50_000, "."));
+      let number = 0;
+      const put = () => client.put(`key ${number}`, String(number).padStart(50_000, "."));
+      for (; number < 500 && cluster.servers[0]!.isRunning; number++) await put();
       expect(await cluster.servers[0]!.ended()).toBe(1);
+      for (const end = number + 30; number < end; number++) await put();
       expect(resizeTmpfs(disk, "256m")).toBe(true);
       cluster.restart(0);
       await cluster.awaitEqual();

@@ -74,6 +74,8 @@ function load(cluster: Cluster): { slowest: () => number; stop: () => Promise<vo
       await client.put(`w${writer}/${number % 20}`, value);
       note(writer);
       answeredMs[writer] = performance.now();
+      // With this pause, the writers still fill several memtables in a second.
+      await Bun.sleep(50);
     }
   });
   return {

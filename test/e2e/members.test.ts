@@ -21,7 +21,11 @@ test("three servers are replaced one by one under load", async () => {
   for (const old of [0, 1, 2]) {
     const place = cluster.add();
     cluster.join(place, old);
-    const replaced = await runOn(cluster, place, ["member", "replace", pairOf(cluster, old, place)]);
+    const replaced = await runUnderLoad(workload, cluster, place, [
+      "member",
+      "replace",
+      pairOf(cluster, old, place),
+    ]);
     expect(replaced.stderr).not.toContain("kvraft:");
     expect(replaced.code).toBe(0);
     await expectRemoved(cluster, old);
@@ -36,7 +40,7 @@ test("three servers are replaced at the same time under load", async () => {
   const news = [cluster.add(), cluster.add(), cluster.add()];
   for (const place of news) cluster.join(place, 0);
   const pairs = news.map((place, old) => pairOf(cluster, old, place));
-  const replaced = await runOn(cluster, 3, ["member", "replace", ...pairs]);
+  const replaced = await runUnderLoad(workload, cluster, 3, ["member", "replace", ...pairs]);
   expect(replaced.code).toBe(0);
   for (const old of [0, 1, 2]) await expectRemoved(cluster, old);
   await expectUnharmed(cluster, workload, news, slowest);
@@ -105,10 +109,10 @@ test("a dead server is replaced by a new one, and stops when it starts again", a
   const slowest = workload.watch();
   const place = cluster.add();
   cluster.join(place, (down + 1) % 3);
-  const added = await runOn(cluster, place, ["member", "add", cluster.address(place)]);
+  const added = await runUnderLoad(workload, cluster, place, ["member", "add", cluster.address(place)]);
   expect(added.stdout).toContain(`${cluster.address(place)} is a voter now`);
   expect(added.code).toBe(0);
-  const removed = await runOn(cluster, place, ["member", "remove", cluster.address(down)]);
+  const removed = await runUnderLoad(workload, cluster, place, ["member", "remove", cluster.address(down)]);
   expect(removed.stdout).toContain(`${cluster.address(down)} is no longer a member`);
   expect(removed.code).toBe(0);
   cluster.restart(down);
@@ -122,16 +126,32 @@ test("a dead server is replaced by a new one, and stops when it starts again", a
   );
 }, 60_000);
 
+/** Starts a slow workload. */
 async function loadOn(cluster: Cluster): Promise<Workload> {
   const clients = [0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 }));
   await Promise.all(clients.map((client) => client.put("warm", "up")));
-  return new Workload(clients);
+  const workload = new Workload(clients);
+  workload.slowDown();
+  return workload;
 }
 
 /** Runs a command that knows only the address of server `place`. */
 async function runOn(cluster: Cluster, place: number, args: readonly string[]) {
-  await until("the server listens", () => cluster.logOf(place).includes("listen"));
+  await awaitListening(cluster, place);
   return cluster.cli(["-e", cluster.address(place), "--timeout", "15s", ...args]);
+}
+
+/** Runs a command like `runOn`, while the writers do not pause. So writes are under way when the members change. */
+async function runUnderLoad(workload: Workload, cluster: Cluster, place: number, args: readonly string[]) {
+  await awaitListening(cluster, place);
+  await workload.speedUp();
+  const outcome = await runOn(cluster, place, args);
+  workload.slowDown();
+  return outcome;
+}
+
+async function awaitListening(cluster: Cluster, place: number): Promise<void> {
+  await until("the server listens", () => cluster.logOf(place).includes("listen"));
 }
 
 function pairOf(cluster: Cluster, old: number, place: number): string {

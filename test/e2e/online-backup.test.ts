@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import type { KVClient } from "../../src/client/kv-client.ts";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
@@ -21,7 +22,8 @@ afterAll(async () => {
 
 test("a backup holds one moment of the database, with every write that was acknowledged before", async () => {
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < 300; at++) await client.put(`key ${at}`, "v".repeat(2000));
+  const keys = Array.from({ length: 300 }, (_, at) => `key ${at}`);
+  await Promise.all(keys.map((key) => client.put(key, "v".repeat(2000))));
   // Each round writes its number to the first key, and then to the second one. So the second number is never higher.
   let isOver = false;
   let rounds = 0;
@@ -46,8 +48,8 @@ test("a backup holds one moment of the database, with every write that was ackno
   next.servers[0]!.start();
   await next.awaitLeader();
   const restored = next.client();
-  for (let at = 0; at < 300; at++)
-    expect(await restored.getRecord(`key ${at}`)).toEqual(await client.getRecord(`key ${at}`));
+  const recordsOf = (from: KVClient) => Promise.all(keys.map((key) => from.getRecord(key)));
+  expect(await recordsOf(restored)).toEqual(await recordsOf(client));
   const [first = "-1", second = "-1"] = [await restored.get("pair 1"), await restored.get("pair 2")];
   expect(Number(second)).toBeGreaterThanOrEqual(5);
   expect(Number(first)).toBeLessThan(rounds);

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
 import { cpSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { clientEndsOf, makeKVClient } from "../../src/client/kv-client.ts";
 import { kvraft } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 import { ServerProcess } from "./server-process.ts";
-import { until } from "./wait.ts";
 
 afterAll(cleanUp);
 
@@ -33,14 +33,11 @@ const inBackup = {
 const inFolder = { ...inBackup, key5: undefined, later: ["only in the log", 1] } as const;
 
 async function expectContent(port: number, content: typeof inBackup | typeof inFolder): Promise<void> {
-  const at = ["-e", `127.0.0.1:${port}`];
-  await until("a leader", async () => (await kvraft([...at, "get", "greeting"])).code === 0, 20_000);
+  await using client = makeKVClient(clientEndsOf([{ host: "127.0.0.1", port }]), { timeoutMs: 20_000 });
   for (const [key, wanted] of Object.entries(content)) {
-    const { stdout, code } = await kvraft([...at, "get", "--raw", key]);
-    expect([key, code, stdout]).toEqual([key, wanted === undefined ? 1 : 0, wanted?.[0] ?? ""]);
-    if (wanted === undefined) continue;
-    const { count } = JSON.parse((await kvraft([...at, "get", "-o", "json", key])).stdout);
-    expect([key, count]).toEqual([key, wanted[1]]);
+    const record = await client.getRecord(key);
+    const found: unknown = record && [Buffer.from(record.value).toString(), record.count];
+    expect(found, key).toEqual(wanted);
   }
 }
 

@@ -29,16 +29,22 @@ test("three servers are upgraded one by one under load, and the level rises afte
   // A new cluster begins at level 1.
   await awaitLevel(cluster, supportedLevel);
   const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
+  workload.slowDown();
 
   for (const [index, server] of cluster.servers.entries()) {
     expect(await levelsOf(cluster)).toEqual([supportedLevel, supportedLevel, supportedLevel]);
+    await workload.speedUp();
     expect(await cluster.stop(index)).toBe(0);
+    // The level rises after the last start, and writes must be under way then.
+    if (index < cluster.servers.length - 1) workload.slowDown();
     server.binary = newer;
     server.start();
     await cluster.awaitCaughtUp(index);
     if (index === cluster.servers.length - 1) break;
     // Only a leader of the new build could raise the level too early.
+    await workload.speedUp();
     await lead(cluster, index);
+    workload.slowDown();
     await Bun.sleep(manyLooksMs);
   }
   await awaitLevel(cluster, testLevel);

@@ -5,7 +5,7 @@ import { Cluster } from "./cluster.ts";
 import { expectEqualStates } from "./node-states.ts";
 import { cleanUp } from "./processes.ts";
 import { startProxied } from "./proxied-cluster.ts";
-import { putMany } from "./put-many.ts";
+import { type Puts, putMany } from "./put-many.ts";
 import { smallLimits } from "./small-limits.ts";
 import { until } from "./wait.ts";
 import { Workload } from "./workload.ts";
@@ -17,12 +17,19 @@ afterAll(cleanUp);
 const fetchBegins = /Fetching the state after entry \d+/g;
 const fetchEnds = /Installed the state after entry \d+/g;
 
+/** A state of 1.2 MB, in which some keys have two versions. */
+const smallState = { name: "tail", count: 1_500, keys: 1_200, valueBytes: 1_000 };
+/** A state of 12 MB. Its transfer has many pieces. */
+const largeState = { name: "large", count: 1_000, keys: 1_000, valueBytes: 12_000 };
+/** With smaller files, the servers would spend most of the time on merges of the large state. */
+const largeLimits = { ...smallLimits, memtableBytes: "2MiB", segmentBytes: "1MiB" };
+
 test("a follower that was away for too long catches up with a snapshot under load", async () => {
   await using cluster = await Cluster.start({ limits: smallLimits });
   const leader = await cluster.awaitLeader();
   const away = (leader + 1) % 3;
   await cluster.stop(away);
-  await putOverTheTail(cluster);
+  await putOverTheTail(cluster, smallState);
   const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
   cluster.restart(away);
   await awaitFetched(cluster, away, 1);
@@ -44,9 +51,10 @@ test("a server that lost its folder refuses to start as its old node, and joins 
   await using cluster = await Cluster.start({ limits: smallLimits });
   const lost = ((await cluster.awaitLeader()) + 1) % 3;
   const others = [0, 1, 2].filter((index) => index !== lost);
-  await putOverTheTail(cluster);
+  await putOverTheTail(cluster, smallState);
   const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000 })));
   await cluster.kill9(lost);
+  workload.slowDown();
   rmSync(cluster.dataDir(lost), { recursive: true });
   cluster.restart(lost);
   expect(await cluster.servers[lost]!.ended()).toBe(2);
@@ -57,6 +65,7 @@ test("a server that lost its folder refuses to start as its old node, and joins 
     const { members } = await cluster.client().members();
     return members.find(({ nodeId }) => !before.includes(nodeId))?.nodeId;
   });
+  await workload.speedUp();
   const old = cluster.logOf(lost).match(/node ([0-9a-f]{16}) listens/)![1]!;
   const replaced = await cluster.cli(["--timeout", "15s", "member", "replace", `${old}=${learner}`]);
   expect(replaced, replaced.stderr).toMatchObject({ code: 0 });
@@ -73,13 +82,13 @@ test("a server that lost its folder refuses to start as its old node, and joins 
 }, 60_000);
 
 test("a transfer that kill -9 interrupts twice starts again, and completes", async () => {
-  await using cluster = new Cluster({ limits: smallLimits });
+  await using cluster = new Cluster({ limits: largeLimits });
   const proxies = await startProxied(cluster, new Prng(1));
   const away = ((await cluster.awaitLeader()) + 1) % 3;
   await cluster.stop(away);
-  const clients = Array.from({ length: 4 }, () => cluster.client({ timeoutMs: 20_000 }));
-  await putMany(clients, { name: "large", count: 4_000, keys: 4_000, valueBytes: 3_000 });
-  const workload = new Workload(clients);
+  await putOverTheTail(cluster, largeState);
+  const workload = new Workload([0, 1, 2, 3].map(() => cluster.client({ timeoutMs: 20_000 })));
+  workload.slowDown();
   // These proxies carry the pieces of the snapshot, so their delays make the transfer slow.
   for (const proxy of proxies.rows[away]!)
     if (proxy !== undefined)
@@ -91,6 +100,7 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
     expect(countOf(cluster, away, fetchEnds)).toBe(0);
   }
   await restartUntilFetch(cluster, away);
+  await workload.speedUp();
   for (const proxy of proxies.all) proxy.weather = undefined;
   await awaitFetched(cluster, away, 1);
   await workload.stop();
@@ -101,12 +111,11 @@ test("a transfer that kill -9 interrupts twice starts again, and completes", asy
 }, 60_000);
 
 test("when the source of a transfer freezes, the transfer starts again from the new leader", async () => {
-  await using cluster = new Cluster({ limits: smallLimits });
+  await using cluster = new Cluster({ limits: largeLimits });
   const proxies = await startProxied(cluster, new Prng(1));
   const away = ((await cluster.awaitLeader()) + 1) % 3;
   await cluster.stop(away);
-  const clients = Array.from({ length: 4 }, () => cluster.client({ timeoutMs: 20_000 }));
-  await putMany(clients, { name: "large", count: 4_000, keys: 4_000, valueBytes: 3_000 });
+  await putOverTheTail(cluster, largeState);
   for (const proxy of proxies.rows[away]!)
     if (proxy !== undefined)
       proxy.weather = { lossPercent: 0, delayPercent: 100, delayMsMin: 60, delayMsMax: 80 };
@@ -144,10 +153,10 @@ function lastMoment(log: string, pattern: RegExp): number {
 }
 
 /** Writes so much data that no log holds the entries from before. */
-async function putOverTheTail(cluster: Cluster): Promise<void> {
+async function putOverTheTail(cluster: Cluster, puts: Puts): Promise<void> {
   const before = Math.max(...(await cluster.status()).map(({ lastIndex }) => lastIndex ?? 0));
   const clients = [0, 1].map(() => cluster.client({ timeoutMs: 20_000 }));
-  await putMany(clients, { name: "tail", count: 6_000, keys: 2_000, valueBytes: 1_000 });
+  await putMany(clients, puts);
   await until("logs without their front", async () =>
     (await cluster.status()).every(({ reachable, firstIndex }) => !reachable || firstIndex! > before + 1),
   );

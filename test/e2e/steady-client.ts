@@ -19,7 +19,7 @@ async function write(): Promise<never> {
     } catch (error) {
       if (!(error instanceof KVError)) throw error;
     }
-    await Bun.sleep(5);
+    await Bun.sleep(25);
   }
 }
 
@@ -27,7 +27,7 @@ async function ask(): Promise<never> {
   for (;;) {
     const nodes = await Promise.all(askers.map(async (asker) => (await asker.status())[0]!));
     console.log(`at ${Date.now()} ${nodes.map(({ applied = -1 }) => applied).join(" ")}`);
-    await Bun.sleep(20);
+    await Bun.sleep(100);
   }
 }
 

@@ -43,6 +43,7 @@ for (const version of programs)
     if (level < 2) await expectTooOld(Array.fromAsync(client.scan()));
     else expect(await client.increment("before")).toBe(2n);
     const workload = new Workload([0, 1].map(() => cluster.client({ timeoutMs: 20_000, ...root })));
+    workload.slowDown();
 
     for (const [index, server] of cluster.servers.entries()) {
       await awaitLevel(cluster, level);
@@ -54,12 +55,16 @@ for (const version of programs)
         await expectTooOld(client.leases.renew("00000000000000ab"));
         if (index === 0) await expectTooOld(Array.fromAsync(client.leases.list()));
       }
+      await workload.speedUp();
       expect(await cluster.stop(index)).toBe(0);
+      // The level rises after the last start, and writes must be under way then.
+      if (index < cluster.servers.length - 1) workload.slowDown();
       server.binary = binary;
       server.start();
       await cluster.awaitCaughtUp(index);
     }
     await awaitLevel(cluster, supportedLevel);
+    workload.slowDown();
     await client.users.add(root.user, root.password);
     await client.users.grant(root.user, "admin");
     await workload.gaps();

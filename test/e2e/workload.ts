@@ -1,6 +1,9 @@
 import { expect } from "bun:test";
 import { type KVClient, KVError } from "../../src/client/kv-client.ts";
 
+/** The pause after each write of a slow workload, in ms. */
+const slowPauseMs = 100;
+
 /** The outcomes of all writes to one key. Only one writer writes this key. */
 interface KeyHistory {
   readonly acknowledged: string[];
@@ -40,6 +43,17 @@ export class Workload {
   /** The number of writes that were reported as not done. */
   get notDoneCount(): number {
     return sum([...this.#histories.values()].map(({ notDone }) => notDone.length));
+  }
+
+  /** Makes each writer pause after each write. Without pauses, the writers use all free processor time. */
+  slowDown(): void {
+    for (const writer of this.#writers) writer.isSlow = true;
+  }
+
+  /** Ends the pauses, and waits until each writer has written again. Call it before a fault that must hit writes. */
+  async speedUp(): Promise<void> {
+    for (const writer of this.#writers) writer.isSlow = false;
+    await this.gaps();
   }
 
   /** Starts to measure. The returned function returns the time of the slowest write since then, in ms. */
@@ -120,6 +134,7 @@ class Writer {
   readonly #histories: Map<string, KeyHistory>;
   readonly #done: Promise<void>;
   slowestMs = 0;
+  isSlow = false;
   #startMs = performance.now();
   #isStopping = false;
   #waiting: { fromMs: number; resolve: (ms: number) => void }[] = [];
@@ -168,6 +183,7 @@ class Writer {
         if (error.code === "Closed") return;
         (error.outcome === "unknown" ? history.unknown : history.notDone).push(value);
       }
+      if (this.isSlow) await Bun.sleep(slowPauseMs);
     }
   }
 
