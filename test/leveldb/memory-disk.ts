@@ -177,15 +177,23 @@ export class MemoryDisk implements Disk {
   }
 
   #file(path: string, inode: Inode): DiskFile {
+    // The content after the last write, and its memory. An append uses the rest of that memory, which no copy shows.
+    let last: Bytes | undefined;
+    let memory = emptyBytes;
     return {
       size: () => inode.written.length,
       read: (offset, length) => inode.written.slice(offset, offset + length),
       write: (offset, bytes) => {
         this.#step("write", path);
-        const grown = new Uint8Array(Math.max(inode.written.length, offset + bytes.length));
-        grown.set(inode.written);
-        grown.set(bytes, offset);
-        inode.written = grown;
+        const { written } = inode;
+        const length = Math.max(written.length, offset + bytes.length);
+        if (written !== last || offset < written.length || length > memory.length) {
+          memory = new Uint8Array(length + written.length);
+          memory.set(written);
+        }
+        memory.set(bytes, offset);
+        last = memory.subarray(0, length);
+        inode.written = last;
       },
       sync: () => {
         this.#step("sync", path);

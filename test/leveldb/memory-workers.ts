@@ -45,6 +45,18 @@ export class MemoryWorkers implements Workers {
   }
 }
 
+/** Copies plain data as `structuredClone` does, but several times faster. */
+function copyOf(value: unknown): unknown {
+  assert(typeof value !== "function", "a message contains no function");
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return new Uint8Array(value);
+  if (Array.isArray(value)) return value.map(copyOf);
+  assert(value.constructor === Object, "a message contains only plain data");
+  const copy: Record<string, unknown> = { ...value };
+  for (const name in copy) copy[name] = copyOf(copy[name]);
+  return copy;
+}
+
 class MemoryThread implements WorkerThread {
   readonly #service: Upkeep;
   readonly #receive: (message: unknown) => void;
@@ -66,7 +78,7 @@ class MemoryThread implements WorkerThread {
     this.#later = later;
     const clock = { ...env, monotonicMs: () => (this.#nowMs += lookMs) };
     // Copies the message, as real threads do.
-    this.#service = new Upkeep(clock, (report) => this.#outbox.push(structuredClone(report)));
+    this.#service = new Upkeep(clock, (report) => this.#outbox.push(copyOf(report)));
   }
 
   post(message: unknown): void {

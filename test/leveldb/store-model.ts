@@ -1,7 +1,7 @@
 import type { KeyVersion } from "../../src/leveldb/read/key-versions.ts";
 import type { MergingIterator } from "../../src/leveldb/read/merging-iterator.ts";
 import type { KeyRecord } from "../../src/leveldb/record.ts";
-import { type Bytes, compareBytes, toHex } from "../../src/lib/bytes.ts";
+import { type Bytes, compareBytes } from "../../src/lib/bytes.ts";
 
 interface Change {
   readonly place: number;
@@ -20,7 +20,7 @@ export class StoreModel {
   }
 
   add(key: Bytes, sequence: number, value: Bytes | undefined): void {
-    const name = toHex(key);
+    const name = textOf(key);
     const known = this.#keys.get(name) ?? { key: key.slice(), changes: [] };
     this.#keys.set(name, known);
     known.changes.push({ place: this.length, sequence, value: value?.slice() });
@@ -47,27 +47,17 @@ export class StoreModel {
   }
 
   record(view: number, key: Bytes): KeyRecord | undefined {
-    let record: KeyRecord | undefined;
-    for (const { place, sequence, value } of this.#keys.get(toHex(key))?.changes ?? []) {
-      if (place >= view) break;
-      if (value === undefined) {
-        record = undefined;
-        continue;
-      }
-      const count = (record?.count ?? 0) + (record?.modified === sequence ? 0 : 1);
-      record = { value, created: record?.created ?? sequence, modified: sequence, count };
-    }
-    return record;
+    return recordOf(this.#keys.get(textOf(key))?.changes ?? [], view);
   }
 
   /** The versions of a key, newest first, down to the one that a read at `floor` sees. */
   versions(view: number, key: Bytes, floor: number): KeyVersion[] {
-    const changes = (this.#keys.get(toHex(key))?.changes ?? []).filter(({ place }) => place < view);
+    const changes = (this.#keys.get(textOf(key))?.changes ?? []).filter(({ place }) => place < view);
     const last = changes.filter(({ sequence }, at) => changes[at + 1]?.sequence !== sequence);
     const kept = last.filter((_, at) => at === last.length - 1 || last[at + 1]!.sequence > floor);
     while (kept[0] !== undefined && kept[0].value === undefined) kept.shift();
     return kept.toReversed().map(({ place, sequence, value }) => {
-      const { created, count } = this.record(place + 1, key) ?? { created: 0, count: 0 };
+      const { created, count } = recordOf(changes, place + 1) ?? { created: 0, count: 0 };
       return { sequence, isDeleted: value === undefined, value: value ?? new Uint8Array(0), created, count };
     });
   }
@@ -75,12 +65,26 @@ export class StoreModel {
   /** All keys that exist, in order, with their metadata. */
   state(view = this.length): [Bytes, KeyRecord][] {
     const live: [Bytes, KeyRecord][] = [];
-    for (const { key } of this.#keys.values()) {
-      const record = this.record(view, key);
+    for (const { key, changes } of this.#keys.values()) {
+      const record = recordOf(changes, view);
       if (record !== undefined) live.push([key, record]);
     }
     return live.sort((a, b) => compareBytes(a[0], b[0]));
   }
+}
+
+function recordOf(changes: readonly Change[], view: number): KeyRecord | undefined {
+  let record: KeyRecord | undefined;
+  for (const { place, sequence, value } of changes) {
+    if (place >= view) break;
+    if (value === undefined) {
+      record = undefined;
+      continue;
+    }
+    const count = (record?.count ?? 0) + (record?.modified === sequence ? 0 : 1);
+    record = { value, created: record?.created ?? sequence, modified: sequence, count };
+  }
+  return record;
 }
 
 /** The pairs of a view in one line: fast to compare, and readable in a message. */
@@ -102,6 +106,11 @@ function describePairs(pairs: readonly [Bytes, Bytes][]): string {
 }
 
 function describeBytes(bytes: Bytes): string {
-  const shown = Buffer.from(bytes.subarray(0, 40)).toString("latin1");
-  return bytes.length <= 40 ? shown : `${shown}...(${bytes.length} bytes, ${Bun.hash(bytes).toString(36)})`;
+  if (bytes.length <= 40) return textOf(bytes);
+  return `${textOf(bytes.slice(0, 40))}...(${bytes.length} bytes, ${Bun.hash(bytes)})`;
+}
+
+/** One character for each byte. For a few bytes this is much faster than a Buffer. */
+function textOf(bytes: Bytes): string {
+  return Reflect.apply(String.fromCharCode, undefined, bytes);
 }

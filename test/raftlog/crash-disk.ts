@@ -18,10 +18,28 @@ interface Write {
   readonly bytes: Bytes;
 }
 
-/** Bytes that can grow at the end without a copy each time. */
+/** Bytes that can grow at the end without a copy each time. Copies share their memory until one of them changes. */
 class Content {
   #bytes: Bytes = new Uint8Array(0);
   #length = 0;
+  #isShared = false;
+  /** Whether a test may change the bytes at any time. They cannot be shared then. */
+  #isLent = false;
+
+  copy(): Content {
+    const copy = new Content();
+    copy.#bytes = this.#isLent ? this.#bytes.slice() : this.#bytes;
+    copy.#length = this.#length;
+    if (!this.#isLent) this.#isShared = copy.#isShared = true;
+    return copy;
+  }
+
+  /** Returns the bytes for a caller that may change them. */
+  lend(): Bytes {
+    this.#own(this.#length);
+    this.#isLent = true;
+    return this.view();
+  }
 
   view(): Bytes {
     return this.#bytes.subarray(0, this.#length);
@@ -29,28 +47,39 @@ class Content {
 
   put({ offset, bytes }: Write): void {
     const limit = offset + bytes.length;
-    if (limit > this.#bytes.length) {
-      const grown = new Uint8Array(Math.max(limit, 2 * this.#bytes.length));
-      grown.set(this.view());
-      this.#bytes = grown;
-    }
+    this.#own(limit);
     this.#bytes.set(bytes, offset);
     this.#length = Math.max(this.#length, limit);
+  }
+
+  /** Makes sure that the memory is not shared, and has at least this size. */
+  #own(size: number): void {
+    const { length } = this.#bytes;
+    if (!this.#isShared && size <= length) return;
+    const own = new Uint8Array(size <= length ? length : Math.max(size, 2 * length));
+    own.set(this.view());
+    this.#bytes = own;
+    this.#isShared = false;
   }
 }
 
 /** The content of a file: as a process sees it, and as it is after a crash. */
 class Inode {
-  readonly content = new Content();
-  readonly durable = new Content();
+  readonly content: Content;
+  readonly durable: Content;
   unsynced: Write[] = [];
+
+  /** Creates a file that contains a copy of this content durably. */
+  constructor(content = new Content()) {
+    this.content = content.copy();
+    this.durable = content.copy();
+  }
 
   /** Returns a file that contains these bytes durably. */
   static of(bytes: Bytes): Inode {
-    const inode = new Inode();
-    inode.content.put({ offset: 0, bytes });
-    inode.durable.put({ offset: 0, bytes });
-    return inode;
+    const content = new Content();
+    content.put({ offset: 0, bytes });
+    return new Inode(content);
   }
 }
 
@@ -129,7 +158,7 @@ export class CrashDisk implements Disk {
     }
     for (const [path, inode] of this.#durableNames) {
       for (const write of inode.unsynced) keepPart(inode, write, keeps);
-      const survivor = Inode.of(inode.durable.view());
+      const survivor = new Inode(inode.durable);
       next.#names.set(path, survivor);
       next.#durableNames.set(path, survivor);
     }
@@ -154,7 +183,7 @@ export class CrashDisk implements Disk {
 
   /** Returns the content of a file. A test can damage the file by changing these bytes. */
   raw(path: string): Bytes {
-    return this.#inode("open", path).content.view();
+    return this.#inode("open", path).content.lend();
   }
 
   /** Replaces the content of a file durably. A test uses this to damage a file. */
@@ -175,7 +204,7 @@ export class CrashDisk implements Disk {
   copy(): CrashDisk {
     const next = new CrashDisk();
     for (const [path, inode] of this.#names) {
-      const twin = Inode.of(inode.content.view());
+      const twin = new Inode(inode.content);
       next.#names.set(path, twin);
       next.#durableNames.set(path, twin);
     }

@@ -1,6 +1,6 @@
 import type { Entry, Index, Term } from "../../src/raft/types.ts";
 import type { Persister, SavedState } from "../../src/raftlog/persister.ts";
-import { contentOf, print, state } from "./log-fixture.ts";
+import { state } from "./log-fixture.ts";
 
 /** The content of one save. */
 export type Step = Partial<SavedState>;
@@ -52,13 +52,21 @@ export class Twin {
   /** Returns whether all methods of the log show the same content as this model. */
   holds(log: Persister): boolean {
     const configurations = this.entries.filter(({ kind }) => kind === "config").map(({ index }) => index);
-    const terms = [this.previousTerm, ...this.entries.map(({ term }) => term), undefined];
     const { firstIndex, lastIndex, hardState } = this;
     return (
       Bun.deepEquals(log.readRaftState(), { hardState, firstIndex, lastIndex }) &&
       Bun.deepEquals(log.configurations, configurations) &&
-      Bun.deepEquals(contentOf(log), { firstIndex, terms, entries: this.entries.map(print) })
+      this.#hasEntriesOf(log)
     );
+  }
+
+  #hasEntriesOf(log: Persister): boolean {
+    const { firstIndex, lastIndex, entries } = this;
+    if (log.firstIndex !== firstIndex || log.lastIndex !== lastIndex) return false;
+    for (let index = firstIndex - 1; index <= lastIndex + 1; index++)
+      if (log.term(index) !== this.term(index)) return false;
+    const found = log.slice(firstIndex, lastIndex + 1, Number.MAX_SAFE_INTEGER);
+    return found.length === entries.length && found.every((one, at) => isSameEntry(one, entries[at]!));
   }
 
   /** Returns everything that an interrupted save may leave: nothing, or any number of its first entries. */
@@ -75,4 +83,10 @@ export class Twin {
     }
     yield this.copy();
   }
+}
+
+function isSameEntry(a: Entry, b: Entry): boolean {
+  return (
+    a.index === b.index && a.term === b.term && a.kind === b.kind && Buffer.compare(a.data, b.data) === 0
+  );
 }
