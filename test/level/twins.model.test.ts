@@ -5,6 +5,7 @@ import { MemoryLevel } from "memory-level";
 import { KvraftLevel } from "../../src/level/kvraft-level.ts";
 import { atEnd, cleanUp, temporaryFolder } from "../e2e/processes.ts";
 import { eachSeedLater } from "../leveldb/seed.ts";
+import { repetitions } from "../repetitions.ts";
 import { folder, Machine } from "./machine.ts";
 import {
   type Database,
@@ -30,7 +31,7 @@ function references(): Database[] {
 }
 
 test("twins agree across flushes, compactions, and opens with other compression", () =>
-  eachSeedLater(2, async (prng) => {
+  eachSeedLater(repetitions(1, 2), async (prng) => {
     const own = new KvraftLevel<Buffer, Buffer>(temporaryFolder(), small);
     const others = references();
     const twins = () => [own, ...others].map((database: Database) => ({ database }));

@@ -16,6 +16,7 @@ import type { MergingIterator } from "../../src/leveldb/read/merging-iterator.ts
 import type { StoreEnv } from "../../src/leveldb/run/run-folder.ts";
 import { WriteBatch } from "../../src/leveldb/write-batch.ts";
 import { type Bytes, compareBytes } from "../../src/lib/bytes.ts";
+import { repetitions } from "../repetitions.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
@@ -48,7 +49,7 @@ const heldMax = 4;
 const encodings = { keyEncoding: "view", valueEncoding: "view" } as const;
 
 test("a store gives the same answers as LevelDB, during any flushes and merges", async () => {
-  await eachSeedLater(12, async (prng, seed) => {
+  await eachSeedLater(repetitions(8, 12), async (prng, seed) => {
     const disk = new MemoryDisk();
     disk.createFolder("data");
     const tables = new MemoryTables(disk);
@@ -63,7 +64,7 @@ test("a store gives the same answers as LevelDB, during any flushes and merges",
 });
 
 test("a store on real files with a worker thread gives the same answers as LevelDB", async () => {
-  await eachSeedLater(2, async (prng, seed) => {
+  await eachSeedLater(repetitions(1, 2), async (prng, seed) => {
     const path = join(folder, `files-${seed}`);
     await new Twins(realEnv(), path, join(folder, `theirs-${seed}`), prng, () => Bun.sleep(1)).run(500);
   });

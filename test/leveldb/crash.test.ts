@@ -4,7 +4,8 @@
  *
  * Method: two fixed stories (crash-stories.ts) run on a disk that forgets unsynced changes. The test opens every disk
  * image that a crash before any step may leave. It also opens the images of a second crash, at any step of that open
- * and of the merges after it. Equal images are opened once. If two stores are equal after the open, only one continues.
+ * and of the merges after it. Equal images are opened once. The present content of each store is checked. If two stores
+ * have equal files after the open, only one is checked for its metadata and its past, and only that one continues.
  * For a second crash the test tries at most 8 images for each step, evenly spaced.
  */
 import { beforeAll, expect, test } from "bun:test";
@@ -12,6 +13,7 @@ import type { LevelDB } from "../../src/leveldb/level-db.ts";
 import { filesOf, readManifest } from "../../src/leveldb/manifest.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
+import { repetitions } from "../repetitions.ts";
 import { imagesOf } from "./crash-images.ts";
 import {
   floorOf,
@@ -87,7 +89,10 @@ test.each(named)(
       first.goOn();
       for (const again of disks) seconds.push({ disk: again, wasOpened: moment.wasOpened, applied });
     }
-    for (const { image, moment, where } of imagesOf(seconds, secondImagesMax)) {
+    for (const { image, moment, where } of imagesOf(
+      seconds,
+      repetitions(secondImagesMax / 2, secondImagesMax),
+    )) {
       const { store } = second.open(image, moment, `second ${where}`);
       expect(store.applied.index, where).toBe(moment.applied);
       second.goOn();
@@ -211,7 +216,7 @@ class Recovery {
   readonly #seen = new Set<string>();
   /** The model's content as text, by sequence number. Thousands of images have the same content. */
   readonly #contents: string[] = [];
-  #last: { store: LevelDB; disk: MemoryDisk; work: () => void; where: string } | undefined;
+  #last: { store: LevelDB; disk: MemoryDisk; work: () => void; where: string; isNew: boolean } | undefined;
 
   constructor(story: Story) {
     this.#story = story;
@@ -231,21 +236,24 @@ class Recovery {
     const { store, workers } = openStore(this.#story, disk, !wasOpened);
     this.opens++;
     expect(store.sequence, where).toBe(lastSequenceOf(store.applied.index));
-    this.#expectContent(store, where);
-    this.#last = { store, disk, work: () => workers.settle(), where };
+    const isNew = this.isNew(disk);
+    this.#expectPresent(store, where);
+    if (isNew) this.#expectHistory(store, where);
+    this.#last = { store, disk, work: () => workers.settle(), where, isNew };
     return { store };
   }
 
   /** Finishes all merges while readers are open. Then closes the store. */
   goOn(): void {
-    const { store, disk, work, where } = this.#last!;
-    if (this.isNew(disk)) {
+    const { store, disk, work, where, isNew } = this.#last!;
+    if (isNew) {
       this.continued++;
       const snapshot = store.getSnapshot();
       const iterator = store.newIterator();
       store.rest(true);
       work();
-      this.#expectContent(store, where);
+      this.#expectPresent(store, where);
+      this.#expectHistory(store, where);
       const expected = this.#contentAt(store.sequence);
       expect(describeIterator(iterator), where).toBe(expected);
       expect(describeIterator(store.newIterator({ snapshot })), where).toBe(expected);
@@ -256,17 +264,22 @@ class Recovery {
     store.close();
   }
 
-  /** Checks that the content is that of a flush, at present and at every sequence number that can be read. */
-  #expectContent(store: LevelDB, where: string): void {
+  /** Checks that the keys, the values and the history floor are those of a flush. */
+  #expectPresent(store: LevelDB, where: string): void {
+    const { sequence } = store;
+    expect(describeIterator(store.newIterator()), where).toBe(this.#contentAt(sequence));
+    const floor = this.#story.options.versioned === undefined ? sequence : floorOf(store.applied.index);
+    expect(store.historyFloor, where).toBe(floor);
+  }
+
+  /** Checks the metadata of all keys, and the content at every earlier sequence number that can be read. */
+  #expectHistory(store: LevelDB, where: string): void {
     const model = this.#model;
     const { sequence } = store;
     const length = model.lengthAt(sequence);
-    expect(describeIterator(store.newIterator()), where).toBe(this.#contentAt(sequence));
     for (const [key, record] of model.state(length))
       if (!Bun.deepEquals(store.getRecord(key), record)) expect(store.getRecord(key), where).toEqual(record);
-    const floor = this.#story.options.versioned === undefined ? sequence : floorOf(store.applied.index);
-    expect(store.historyFloor, where).toBe(floor);
-    for (let past = floor; past < sequence; past++)
+    for (let past = store.historyFloor; past < sequence; past++)
       expect(describeIterator(store.newIterator({ sequence: past })), `${where}, at ${past}`).toBe(
         this.#contentAt(past),
       );

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../src/env/prng.ts";
 import { realEnv } from "../../src/env/real-env.ts";
+import { repetitions } from "../repetitions.ts";
 import { InstallWalk } from "./install-walk.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
@@ -21,7 +22,8 @@ function memoryEnv() {
 
 test("an installed state replaces the content of a store, whatever both stores do meanwhile", async () => {
   const told = { installs: 0, refusals: 0 };
-  await eachSeedLater(30, async (prng) => {
+  const walks = repetitions(20, 30);
+  await eachSeedLater(walks, async (prng) => {
     const envs = [memoryEnv(), memoryEnv()] as const;
     const work = () => {
       for (let slices = prng.pick([1, 1, 2, 5, 30]); slices > 0; slices--)
@@ -34,12 +36,12 @@ test("an installed state replaces the content of a store, whatever both stores d
     told.refusals += walk.refusals;
   });
   if (process.env["SEED"] !== undefined) return;
-  expect(told.installs).toBeGreaterThan(80);
-  expect(told.refusals).toBeGreaterThan(10);
+  expect(told.installs).toBeGreaterThan((80 * walks) / 30);
+  expect(told.refusals).toBeGreaterThan((10 * walks) / 30);
 });
 
 test("an installed state replaces the content of a store on real files with a worker thread", async () => {
-  await eachSeedLater(3, async (prng, seed) => {
+  await eachSeedLater(repetitions(1, 3), async (prng, seed) => {
     // The walk must not depend on the progress of the worker, so the worker has its own random numbers.
     const pauses = new Prng(seed);
     const work = () => Bun.sleep(pauses.pick([0, 0, 1, 5]));

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Prng } from "../../src/env/prng.ts";
 import { realEnv } from "../../src/env/real-env.ts";
+import { repetitions } from "../repetitions.ts";
 import { MemoryDisk } from "./memory-disk.ts";
 import { MemoryTables } from "./memory-tables.ts";
 import { MemoryWorkers } from "./memory-workers.ts";
@@ -15,7 +16,8 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
 test("a store in memory gives the same answers as the model, during flushes, merges and reads", async () => {
   let merges = 0;
-  await eachSeedLater(60, async (prng) => {
+  const walks = repetitions(30, 60);
+  await eachSeedLater(walks, async (prng) => {
     const disk = new MemoryDisk();
     const tables = new MemoryTables(disk);
     const workers = new MemoryWorkers({ disk, tables: new MemoryTables(disk) });
@@ -27,11 +29,11 @@ test("a store in memory gives the same answers as the model, during flushes, mer
     expect(tables.openCount).toBe(0);
     merges += walk.lines.filter((line) => line.startsWith("Merged")).length;
   });
-  expect(merges).toBeGreaterThan(process.env["SEED"] === undefined ? 500 : 0);
+  expect(merges).toBeGreaterThan(process.env["SEED"] === undefined ? (500 * walks) / 60 : 0);
 });
 
 test("a store on real files with a worker thread gives the same answers as the model", async () => {
-  await eachSeedLater(4, async (prng, seed) => {
+  await eachSeedLater(repetitions(2, 4), async (prng, seed) => {
     // The walk must not depend on the progress of the worker, so the worker has its own random numbers.
     const pauses = new Prng(seed);
     const work = () => Bun.sleep(pauses.pick([0, 0, 1, 5]));

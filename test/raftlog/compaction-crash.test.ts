@@ -8,6 +8,7 @@ import { Prng } from "../../src/env/prng.ts";
 import type { Entry, EntryId } from "../../src/raft/types.ts";
 import type { Keep } from "../../src/raftlog/compaction.ts";
 import type { Persister } from "../../src/raftlog/persister.ts";
+import { repetitions } from "../repetitions.ts";
 import { CrashDisk, type Fate, PowerCut } from "./crash-disk.ts";
 import {
   contentOf,
@@ -139,6 +140,7 @@ function cutEverywhere(before: readonly Action[], actions: readonly Action[]): n
   const prepared = new Pair(new CrashDisk(), new Twin());
   for (const action of before) expect(prepared.does(action)).toBe(true);
   let images = 0;
+  const visits = new Map<string, number>();
   for (let powerCutAt = 0; ; powerCutAt++) {
     let wasCut = false;
     for (const fate of fates) {
@@ -151,7 +153,11 @@ function cutEverywhere(before: readonly Action[], actions: readonly Action[]): n
         const story = `SEED=${seedOfRun} operation ${powerCutAt} fate ${fate} image ${images++}`;
         const image = pair.disk.crash(fate, prng, names.ask);
         const found = pair.found(image.copy(), story);
-        cutStarts(image, found, prng, story);
+        const files = [...image.snapshot()].sort().join();
+        const visit = visits.get(files) ?? 0;
+        visits.set(files, visit + 1);
+        // Many images are equal. Three visits try each fate at each operation of the next start.
+        if (visit < repetitions(fates.length, Infinity)) cutStarts(image, found, visit, prng, story);
         goOn(image, found, prng, story);
       } while (names.next());
     }
@@ -160,7 +166,7 @@ function cutEverywhere(before: readonly Action[], actions: readonly Action[]): n
 }
 
 /** Cuts the power at each operation of the next start too. A later start must find the same log again. */
-function cutStarts(image: CrashDisk, found: Twin, prng: Prng, story: string): void {
+function cutStarts(image: CrashDisk, found: Twin, visit: number, prng: Prng, story: string): void {
   for (let powerCutAt = 0; ; powerCutAt++) {
     const disk = image.copy();
     disk.powerCutAt = powerCutAt;
@@ -170,7 +176,7 @@ function cutStarts(image: CrashDisk, found: Twin, prng: Prng, story: string): vo
     } catch (error) {
       if (!(error instanceof PowerCut)) throw error;
     }
-    const { log } = openLog(disk.crash(prng.pick(fates), prng));
+    const { log } = openLog(disk.crash(fates[(visit + powerCutAt) % fates.length]!, prng));
     if (!found.holds(log))
       throw new Error(`${story}, then operation ${powerCutAt} of the next start: another log`);
   }
@@ -183,12 +189,16 @@ function cutStarts(image: CrashDisk, found: Twin, prng: Prng, story: string): vo
 function goOn(image: CrashDisk, found: Twin, prng: Prng, story: string): void {
   const pair = new Pair(image, found.copy());
   const from = pair.log.lastIndex + 1;
-  pair.does({ save: { entries: entries(from, from + 12, 50, 900) } });
+  const later = laterEntries.get(from) ?? entries(from, from + 12, 50, 900);
+  laterEntries.set(from, later);
+  pair.does({ save: { entries: later } });
   pair.does({ compact: { upTo: from + 11, ...noTail }, times: prng.int(1, 9) });
   if (prng.chance(1, 2)) pair.does({ save: { hardState: state(60, pair.twin.hardState.commit, peer) } });
   pair.found(image.crash(prng.pick(fates), prng), `${story}, then another crash`);
 }
 
+/** The entries that `goOn` saves, by their first index. */
+const laterEntries = new Map<number, Entry[]>();
 const noTail: Omit<Keep, "upTo"> = { tailEntries: 0, tailBytes: 0 };
 const config = (index: number, term: number): Entry => ({ ...entry(index, term), kind: "config" });
 
@@ -340,7 +350,8 @@ class Walk {
 
 test("random saves, compactions, new beginnings, kills and power cuts give the same log as an array", () => {
   const counts = { dropped: 0, anew: 0, cut: 0 };
-  for (let run = 0; run < 60; run++) {
+  const runs = repetitions(30, 60);
+  for (let run = 0; run < runs; run++) {
     const seed = seedOfRun + run;
     const walk = new Walk(new Prng(seed));
     for (let round = 0; round < 150; round++) {
@@ -353,5 +364,5 @@ test("random saves, compactions, new beginnings, kills and power cuts give the s
     }
     for (const key of ["dropped", "anew", "cut"] as const) counts[key] += walk.counts[key];
   }
-  expect(Math.min(counts.dropped, counts.anew, counts.cut)).toBeGreaterThan(100);
+  expect(Math.min(counts.dropped, counts.anew, counts.cut)).toBeGreaterThan((100 * runs) / 60);
 });
