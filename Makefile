@@ -85,7 +85,7 @@ E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs $(
 	$(TEST) --timeout 120000 $(ALONE)
 SEARCH = $(TEST) --timeout 3600000 $(SEARCHES)
 
-test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches
+test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
 
 unit-then-e2e:

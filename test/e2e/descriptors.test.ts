@@ -5,6 +5,7 @@ import { type KVClient, makeKVClient } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { hello, Stranger } from "./stranger.ts";
+import { smallLimits } from "./small-limits.ts";
 import { until } from "./wait.ts";
 
 // Real servers with few file descriptors. Strangers and clients take as many as they can. Goal: the log, the store and
@@ -80,7 +81,7 @@ test("with 200 descriptors, too many clients and silent strangers harm neither t
 }, 60_000);
 
 test("with 200 descriptors, servers survive a store of many runs, a restart, a transfer, a backup and strangers", async () => {
-  const small = { ...limits, memtableBytes: "16KiB" };
+  const small = { ...smallLimits, ...limits, memtableBytes: "16KiB" };
   await using cluster = await Cluster.start({ wrapper: limitedTo(200), limits: small });
   const leader = await cluster.awaitLeader();
   const away = (leader + 1) % 3;
@@ -96,6 +97,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
     silent.push(...(await Stranger.flood(cluster.ports[index]!, 300)));
   cluster.restart(away);
   await cluster.awaitEqual(30_000);
+  expect(cluster.logOf(away)).toContain("Installed the state");
   const runs = cluster.ports.map((_, index) => runsOf(cluster.dataDir(index)));
   const open = cluster.servers.map(({ pid }) => descriptorsOf(pid));
   process.stdout.write(`runs ${runs.join(", ")}; descriptors ${open.join(", ")}\n`);
