@@ -12,7 +12,9 @@ afterAll(cleanUp);
 
 /** Returns the address and the role of each member, by its id. The answer comes from a server at one of these ports. */
 async function members(cluster: Cluster, ports: readonly number[]): Promise<Map<string, string>> {
-  const { members: list } = await cluster.client({ timeoutMs: 10_000 }, ports).members();
+  const client = cluster.client({ timeoutMs: 10_000 }, ports);
+  const { members: list } = await client.members();
+  await client.close();
   return new Map(list.map(({ nodeId, address, role }) => [nodeId, `${address} ${role}`]));
 }
 

@@ -1,19 +1,27 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
 import { binary, cleanEnvironment } from "./binary.ts";
+import { bundle } from "./bundle.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 
 // Arguments, variables and file names that are not valid UTF-8. In a shell, `$(printf ...)` can make any bytes.
 
-afterAll(cleanUp);
+let cluster: Cluster;
+beforeAll(async () => {
+  cluster = await Cluster.start({ nodes: 1 });
+}, 30_000);
+afterAll(async () => {
+  await cluster?.[Symbol.asyncDispose]();
+  await cleanUp();
+});
 
 const onLinux = process.platform === "linux";
 /** Other systems do not show the bytes of arguments, so kvraft refuses such keys and values there. */
 const linuxTest = test.skipIf(!onLinux);
 
 /** Runs a shell script in which `kvraft` is the program, with the cluster as its default. */
-function shell(cluster: Cluster, script: string, program: readonly string[] = [binary]) {
+function shell(script: string, program: readonly string[] = [binary]) {
   const { stdout, stderr, exitCode } = Bun.spawnSync(
     ["sh", "-c", `kvraft() { ${program.map((part) => `'${part}'`).join(" ")} "$@"; }\n${script}`],
     { cwd: cluster.folder, env: cleanEnvironment({ KVRAFT_ENDPOINTS: cluster.endpoints }) },
@@ -29,10 +37,9 @@ function shell(cluster: Cluster, script: string, program: readonly string[] = [b
 linuxTest(
   "keys and values keep their exact bytes when they are not UTF-8, so that no two keys become one",
   async () => {
-    await using cluster = await Cluster.start({ nodes: 1 });
-    for (const program of [[binary], [process.execPath, join(import.meta.dir, "../../src/main.ts")]]) {
+    const script = await bundle(join(import.meta.dir, "../../src/main.ts"));
+    for (const program of [[binary], [process.execPath, script]]) {
       const run = shell(
-        cluster,
         `kvraft put "$(printf 'k\\377')" one && kvraft put "$(printf 'k\\376')" two
        kvraft put "$(printf 'k\\357\\277\\275')" three && kvraft put value "$(printf '\\377\\300z')"
        kvraft put --value="$(printf '@\\200')" -- flag
@@ -47,7 +54,6 @@ linuxTest(
       );
       expect(Buffer.from(run.stdout).toString("latin1").endsWith("}\n\xff\xc0z@\x80")).toBe(true);
       const gone = shell(
-        cluster,
         `kvraft delete "$(printf 'k\\377')" "$(printf 'k\\375')"; kvraft get "$(printf 'k\\376')"`,
         program,
       );
@@ -60,9 +66,7 @@ linuxTest(
 linuxTest(
   "empty and long arguments, and arguments with line feeds, work beside ones that are not UTF-8",
   async () => {
-    await using cluster = await Cluster.start({ nodes: 1 });
     const run = shell(
-      cluster,
       `kvraft put "" "$(printf 'a\\n\\377')"; kvraft get --raw ""; echo
      long=$(printf '%060000d' 7); kvraft put "$(printf '%s\\377' "$long")" long
      kvraft get "$(printf '%s\\377' "$long")"; kvraft get "$(printf '%s\\376' "$long")"`,
@@ -74,7 +78,6 @@ linuxTest(
 );
 
 test("names of files, flags and servers that are not UTF-8 are refused with status 2, in arguments and variables", async () => {
-  await using cluster = await Cluster.start({ nodes: 1 });
   const bad = "\"$(printf 'x\\377')\"";
   for (const [line, problem] of [
     [`kvraft put k "@$(printf 'f\\377')"`, "is not valid UTF-8 text"],
@@ -91,16 +94,14 @@ test("names of files, flags and servers that are not UTF-8 are refused with stat
       "XDG_CONFIG_HOME or HOME is not valid UTF-8 text",
     ],
   ]) {
-    const run = shell(cluster, line!);
+    const run = shell(line!);
     expect([line, run.code, run.text]).toEqual([line, 2, ""]);
     expect(run.stderr).toContain(problem!);
   }
 }, 30_000);
 
 test("lines from a pipe and values on stdin keep their exact bytes", async () => {
-  await using cluster = await Cluster.start({ nodes: 1 });
   const run = shell(
-    cluster,
     `printf 'put k\\377 one\\nput k\\376 \\377\\nget k\\377\\nget k\\376\\n' | kvraft repl
      printf '\\376\\377' | kvraft put v -; kvraft get --raw v`,
   );

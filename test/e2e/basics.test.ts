@@ -1,7 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from "bun:test";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
-import { until } from "./wait.ts";
 import { Workload } from "./workload.ts";
 
 // The tests of the original design, with their names, on real processes. They share one cluster. After each test, all
@@ -114,7 +113,7 @@ describe("the tests of the original design", () => {
       await cluster.kill9(index);
       await workload.check(cluster.client());
       cluster.restart(index);
-      await until("the node is back", async () => (await cluster.status())[index]!.applied !== undefined);
+      await cluster.awaitStatus("the node is back", (nodes) => nodes[index]!.applied !== undefined);
       await cluster.awaitEqual();
     }
   }, 60_000);

@@ -1,16 +1,18 @@
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { join } from "node:path";
+import { bundle } from "./bundle.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, track } from "./processes.ts";
 
 // Goal: every call before or after `close` ends at once, so that the process can end.
 
-const program = join(import.meta.dir, "programs/close-client.ts");
 const calls = ["get", "put", "delete", "status", "members", "snapshot", "transfer"];
+let program: string;
 let cluster: Cluster;
 
 beforeAll(async () => {
+  program = await bundle(join(import.meta.dir, "programs/close-client.ts"));
   cluster = await Cluster.start({});
 }, 30_000);
 afterAll(async () => {

@@ -162,12 +162,32 @@ export class Cluster {
 
   /** Returns the status of each node, in the order of the nodes. */
   async status(): Promise<NodeStatus[]> {
-    const client = makeKVClient(clientEndsOf(this.ports.map((port) => ({ host: "127.0.0.1", port }))), {
-      timeoutMs: 500,
-      tls: this.tls,
-    });
+    const client = this.#statusClient();
     try {
       return await client.status();
+    } finally {
+      await client.close();
+    }
+  }
+
+  /**
+   * Waits until `holds` is true for the status of the nodes, and returns that status. It keeps its connections while it
+   * waits, so it costs much less than a loop around `status`.
+   */
+  async awaitStatus(
+    what: string,
+    holds: (nodes: NodeStatus[]) => boolean,
+    timeoutMs = 20_000,
+    seen: (nodes: NodeStatus[]) => string = JSON.stringify,
+  ): Promise<NodeStatus[]> {
+    const client = this.#statusClient();
+    let nodes: NodeStatus[] = [];
+    const read = async () => {
+      nodes = await client.status();
+      return holds(nodes) && nodes;
+    };
+    try {
+      return await until(what, read, timeoutMs, () => seen(nodes));
     } finally {
       await client.close();
     }
@@ -200,34 +220,28 @@ export class Cluster {
 
   /** Waits until these nodes, by default all, have applied the same last entry. */
   async awaitEqual(timeoutMs = 20_000, indexes = [...this.ports.keys()]): Promise<NodeStatus[]> {
-    let nodes: NodeStatus[] = [];
-    await until(
-      "equal nodes",
-      async () => {
-        const all = await this.status();
-        nodes = indexes.map((index) => all[index]!);
-        const [first] = nodes;
-        return nodes.every(
-          (node) =>
-            node.applied !== undefined &&
-            node.applied === first!.lastIndex &&
-            node.lastIndex === first!.lastIndex &&
-            node.revision === first!.revision,
-        );
-      },
-      timeoutMs,
-      () => JSON.stringify(nodes),
-    );
-    return nodes;
+    const chosen = (all: NodeStatus[]) => indexes.map((index) => all[index]!);
+    const areEqual = (all: NodeStatus[]) => {
+      const nodes = chosen(all);
+      const [first] = nodes;
+      return nodes.every(
+        (node) =>
+          node.applied !== undefined &&
+          node.applied === first!.lastIndex &&
+          node.lastIndex === first!.lastIndex &&
+          node.revision === first!.revision,
+      );
+    };
+    return chosen(await this.awaitStatus("equal nodes", areEqual, timeoutMs));
   }
 
   /** Waits until a node has applied all entries that are committed now. */
   async awaitCaughtUp(index: number, timeoutMs = 20_000): Promise<void> {
     const commits = (await this.status()).map((node) => node.commit ?? 0);
     const commit = Math.max(...commits);
-    await until(
+    await this.awaitStatus(
       `node ${index} has applied ${commit}`,
-      async () => ((await this.status())[index]!.applied ?? 0) >= commit,
+      (nodes) => (nodes[index]!.applied ?? 0) >= commit,
       timeoutMs,
       () => this.logOf(index).slice(-1500),
     );
@@ -239,6 +253,11 @@ export class Cluster {
    */
   #listOf(index: number): readonly number[] {
     return index < this.#founderCount ? this.ports.slice(0, this.#founderCount) : [this.ports[index]!];
+  }
+
+  #statusClient(): KVClient {
+    const addresses = this.ports.map((port) => ({ host: "127.0.0.1", port }));
+    return makeKVClient(clientEndsOf(addresses), { timeoutMs: 500, tls: this.tls });
   }
 
   #addAt(port: number): number {

@@ -18,17 +18,19 @@ import { until } from "./wait.ts";
 afterAll(cleanUp);
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
-const keyCount = 30;
+const numbers = Array.from({ length: 30 }, (_, at) => at);
 
 async function putAll(cluster: Cluster, name: string): Promise<void> {
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < keyCount; at++) await client.put(`${name} ${at}`, `value ${at}`);
+  await Promise.all(numbers.map((at) => client.put(`${name} ${at}`, `value ${at}`)));
+  await client.close();
 }
 
 async function expectAll(cluster: Cluster, name: string): Promise<void> {
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < keyCount; at++)
-    expect(await client.get(`${name} ${at}`), `${name} ${at}`).toBe(`value ${at}`);
+  const values = await Promise.all(numbers.map((at) => client.get(`${name} ${at}`)));
+  expect(values, name).toEqual(numbers.map((at) => `value ${at}`));
+  await client.close();
 }
 
 function copyFolder(cluster: Cluster, index: number): string {
@@ -277,12 +279,14 @@ test("new members refuse a folder that was set back, although they never met its
   // While this node is down, new servers replace the other two.
   for (const old of [0, 1]) {
     const index = cluster.add();
+    const client = cluster.client();
     cluster.join(index, old);
     await until(
       `server ${index} is a learner`,
-      async () => (await cluster.cli(["member", "list"])).stdout.includes(cluster.address(index)),
+      async () => (await client.members()).members.some(({ address }) => address === cluster.address(index)),
       20_000,
     );
+    await client.close();
     const { code, stderr } = await cluster.cli([
       "--timeout",
       "30s",

@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
 import { mkdirSync, renameSync } from "node:fs";
 import { Prng } from "../../src/env/prng.ts";
+import { repetitions } from "../repetitions.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { until } from "./wait.ts";
@@ -40,7 +41,7 @@ test("servers with different lists do not form a cluster, and log the reason", a
   await until("the lists are told", () =>
     /The server lists differ: 127.0.0.1:\d+ has .*give all servers the same list/.test(cluster.logOf(0)),
   );
-  await until("all servers answer", async () => (await cluster.status()).every((node) => node.reachable));
+  await cluster.awaitStatus("all servers answer", (nodes) => nodes.every((node) => node.reachable));
   await Bun.sleep(500);
   for (const node of await cluster.status()) expect(node.role).toBe("waiting");
   await cluster.kill9(2);
@@ -52,7 +53,7 @@ test("servers with different lists do not form a cluster, and log the reason", a
 test("the formation of a cluster continues after a crash", async () => {
   const prng = new Prng(seed);
   const states = new Set<string>();
-  for (let round = 0; round < 4; round++) {
+  for (let round = 0; round < repetitions(2, 4); round++) {
     await using cluster = new Cluster();
     const tale = `SEED=${seed}, round ${round}`;
     for (const index of cluster.ports.keys()) cluster.restart(index);

@@ -31,7 +31,9 @@ test("with two of three servers down, reads and writes end with the correct stat
   const timings = { electionMin: "2s", electionMax: "3s" };
   await using cluster = await Cluster.start({ timings });
   const client = cluster.client();
-  for (let number = 0; number < 20; number++) await client.put(`kept ${number}`, `value ${number}`);
+  await Promise.all(
+    Array.from({ length: 20 }, (_, number) => client.put(`kept ${number}`, `value ${number}`)),
+  );
   const leader = await cluster.awaitLeader();
   for (const index of cluster.ports.keys()) if (index !== leader) await cluster.kill9(index);
 
@@ -43,7 +45,7 @@ test("with two of three servers down, reads and writes end with the correct stat
   expect(get).toMatchObject({ stdout: "", code: 3 });
   expect((await cluster.status())[leader]!.role).toBe("leader");
 
-  await until("the leader stepped down", async () => (await cluster.status())[leader]!.role !== "leader");
+  await cluster.awaitStatus("the leader stepped down", (nodes) => nodes[leader]!.role !== "leader");
   const refused = await cluster.cli([...fromLeader, "put", "never", "there"]);
   expect(refused.stderr).toContain("nothing was changed");
   expect(refused).toMatchObject({ stdout: "", code: 3 });

@@ -9,12 +9,14 @@ import { until } from "./wait.ts";
 
 // Servers join, become voters, replace others, and leave, with the commands of an operator.
 
+const keys = Array.from({ length: 200 }, (_, at) => `key ${at}`);
+const value = "v".repeat(1000);
 let cluster: Cluster;
 
 beforeAll(async () => {
   cluster = await Cluster.start({ limits: { memtableBytes: "256KiB" } });
   const client = cluster.client();
-  for (let at = 0; at < 200; at++) await client.put(`key ${at}`, "v".repeat(1000));
+  await Promise.all(keys.map((key) => client.put(key, value)));
 }, 60_000);
 
 afterAll(async () => {
@@ -130,7 +132,7 @@ test("member replace puts a new server in the place of a dead one, in one change
   const third = [0, 1, 2].find((index) => index !== old)!;
   await cluster.kill9(third);
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < 200; at++) expect(await client.get(`key ${at}`)).toBe("v".repeat(1000));
+  expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys.map(() => value));
   await client.put("after", "1");
   cluster.restart(third);
   expect(server.isRunning).toBe(true);
@@ -138,12 +140,15 @@ test("member replace puts a new server in the place of a dead one, in one change
 
 /** Runs a command that must be refused with these words. The members must stay the same. */
 async function expectRefused(args: readonly string[], ...words: string[]): Promise<void> {
-  const before = await members();
+  const client = cluster.client();
+  const shape = async () =>
+    (await client.members()).members.map(({ nodeId, address, role }) => `${nodeId} ${address} ${role}`);
+  const before = await shape();
   const { code, stdout, stderr } = await cluster.cli(args);
   expect({ args, code, stdout }).toEqual({ args, code: 2, stdout: "" });
   for (const word of words) expect(stderr).toContain(word);
-  const shape = (list: Member[]) => list.map(({ nodeId, address, role }) => `${nodeId} ${address} ${role}`);
-  expect(shape(await members())).toEqual(shape(before));
+  expect(await shape()).toEqual(before);
+  await client.close();
 }
 
 test("a member command that is mistyped or in the wrong order changes nothing, and a repeated one succeeds", async () => {

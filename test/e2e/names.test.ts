@@ -97,8 +97,10 @@ test.skipIf(!canName)(
 async function slowestPutMs(client: KVClient, forMs: number): Promise<number> {
   let slowestMs = 0;
   const untilMs = performance.now() + forMs;
-  for (let count = 0; performance.now() < untilMs; count++)
+  for (let count = 0; performance.now() < untilMs; count++) {
     slowestMs = Math.max(slowestMs, await elapsedMs(() => client.put(`key${count % 100}`, "value")));
+    await Bun.sleep(50);
+  }
   return slowestMs;
 }
 

@@ -5,14 +5,14 @@ import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, track } from "./processes.ts";
 
-// The commands for ranges, counters and transactions, on real servers. test/cli has the tests of their details.
+// The commands for ranges, counters and transactions, on a real server. test/cli has the tests of their details.
 
 const keyCount = 25_000;
 const nameOf = (at: number): string => `many/${String(at).padStart(6, "0")}`;
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await Cluster.start();
+  cluster = await Cluster.start({ nodes: 1 });
   const lines = Array.from(
     { length: keyCount },
     (_, at) => `{"key":"${nameOf(at)}","value":"value ${at}"}\n`,

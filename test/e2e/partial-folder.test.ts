@@ -13,6 +13,7 @@ import { cleanUp } from "./processes.ts";
 afterAll(cleanUp);
 
 const timings = { heartbeat: "20ms", electionMin: "150ms", electionMax: "300ms" };
+const keys = Array.from({ length: 20 }, (_, at) => `key ${at}`);
 const setBackText = /was set back to an earlier state, or has lost its end.*Nothing was changed/;
 
 /** Writes values that only nodes 0 and 1 acknowledge. Returns a copy of the folder of node 1 from before these writes. */
@@ -23,14 +24,14 @@ async function acknowledgedWithout2(cluster: Cluster, isMidway: boolean): Promis
   if (!isMidway) cpSync(cluster.dataDir(1), copy, { recursive: true });
   cluster.restart(1);
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < 20; at++) {
-    await client.put(`key ${at}`, "acknowledged");
-    // This copy is made while the node runs, after some of the writes.
-    if (isMidway && at === 5) {
-      await Bun.sleep(300);
-      cpSync(cluster.dataDir(1), copy, { recursive: true });
-    }
+  const putAll = (some: string[]) => Promise.all(some.map((key) => client.put(key, "acknowledged")));
+  await putAll(keys.slice(0, 6));
+  // This copy is made while the node runs, after some of the writes.
+  if (isMidway) {
+    await Bun.sleep(300);
+    cpSync(cluster.dataDir(1), copy, { recursive: true });
   }
+  await putAll(keys.slice(6));
   await awaitRecordedBatch(cluster.dataDir(1));
   return copy;
 }
@@ -56,7 +57,7 @@ async function expectRefused(cluster: Cluster, repair: () => void): Promise<void
   cluster.restart(1);
   cluster.restart(0);
   const client = cluster.client({ timeoutMs: 20_000 });
-  for (let at = 0; at < 20; at++) expect(await client.get(`key ${at}`)).toBe("acknowledged");
+  expect(await Promise.all(keys.map((key) => client.get(key)))).toEqual(keys.map(() => "acknowledged"));
 }
 
 test.each([

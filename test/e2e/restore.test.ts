@@ -2,10 +2,11 @@ import { Database } from "bun:sqlite";
 import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { KeyRecord } from "../../src/client/kv-client.ts";
+import type { KeyRecord, KVClient } from "../../src/client/kv-client.ts";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
+import { until } from "./wait.ts";
 
 // A majority is lost: all nodes are killed, and one folder is left. A backup is made from this folder without a server.
 // Goal: a new cluster from this backup has every acknowledged write.
@@ -13,7 +14,7 @@ import { cleanUp, temporaryFolder } from "./processes.ts";
 const keys = Array.from({ length: 120 }, (_, at) => `key ${at}`);
 
 let cluster: Cluster;
-const records = new Map<string, KeyRecord>();
+let records: Map<string, KeyRecord>;
 let revision = 0;
 /** The remaining folder, with several runs in its store, and with newer entries in its log. */
 let survivor: string;
@@ -22,14 +23,15 @@ let backup: string;
 beforeAll(async () => {
   cluster = await Cluster.start({ limits: { memtableBytes: "64KiB" } });
   const client = cluster.client();
-  for (const key of keys) await client.put(key, `first ${key} `.repeat(200));
-  for (const key of keys.slice(0, 40)) await client.put(key, "second");
+  for (let at = 0; at < keys.length; at += 10)
+    await Promise.all(keys.slice(at, at + 10).map((key) => client.put(key, `first ${key} `.repeat(200))));
+  const runsOf = (index: number) =>
+    readdirSync(join(cluster.dataDir(index), "store")).filter((name) => name.endsWith(".run"));
+  await until("a run in each store", () => [0, 1, 2].every((index) => runsOf(index).length > 0));
+  await Promise.all(keys.slice(0, 40).map((key) => client.put(key, "second")));
   await client.delete(keys[7]!);
   await client.put("last", "acknowledged");
-  for (const key of [...keys, "last"]) {
-    const record = await client.getRecord(key);
-    if (record !== undefined) records.set(key, record);
-  }
+  records = await recordsOf(client);
   const leader = await cluster.awaitLeader();
   revision = (await cluster.status())[leader]!.revision!;
   for (const index of [0, 1, 2]) await cluster.kill9(index);
@@ -41,6 +43,13 @@ afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
   await cleanUp();
 });
+
+/** Returns the records of the keys that exist. */
+async function recordsOf(client: KVClient): Promise<Map<string, KeyRecord>> {
+  const names = [...keys, "last"];
+  const found = await Promise.all(names.map((key) => client.getRecord(key)));
+  return new Map(found.flatMap((record, at) => (record === undefined ? [] : [[names[at]!, record]])));
+}
 
 /** Makes a cluster whose folders are restored from the backup. Does not start it. */
 async function restored(nodes: number): Promise<Cluster> {
@@ -58,7 +67,7 @@ async function checkContent(next: Cluster): Promise<void> {
   for (const server of next.servers) server.start();
   await next.awaitLeader();
   const client = next.client();
-  for (const key of [...keys, "last"]) expect(await client.getRecord(key)).toEqual(records.get(key));
+  expect(await recordsOf(client)).toEqual(records);
   await client.put("after", "1");
   expect(await client.getRecord("after")).toMatchObject({
     created: revision + 2 ** 32 + 1,

@@ -17,7 +17,7 @@ let laterBackup: string;
 beforeAll(async () => {
   await using origin = await Cluster.start({ nodes: 1 });
   const client = origin.client();
-  for (let at = 0; at < 30; at++) await client.put(`old ${at}`, `${at}`);
+  await Promise.all(Array.from({ length: 30 }, (_, at) => client.put(`old ${at}`, `${at}`)));
   backup = join(temporaryFolder(), "monday.kvraft");
   laterBackup = join(temporaryFolder(), "tuesday.kvraft");
   expect((await origin.cli(["snapshot", "save", backup])).code).toBe(0);
@@ -69,7 +69,9 @@ test("a member whose folder is restored again forms no quorum without the writes
 
   // The first two servers acknowledge these writes.
   const client = cluster.client();
-  for (let at = 0; at < 20; at++) await client.put(`new ${at}`, `${at}`);
+  const values = Array.from({ length: 20 }, (_, at) => `${at}`);
+  await Promise.all(values.map((value) => client.put(`new ${value}`, value)));
+  const readValues = () => Promise.all(values.map((value) => client.get(`new ${value}`)));
   await cluster.kill9(0);
   await cluster.kill9(1);
   rmSync(cluster.dataDir(1), { recursive: true });
@@ -87,7 +89,7 @@ test("a member whose folder is restored again forms no quorum without the writes
   // The other server with these writes starts again. The lost one joins as a new member, as its message told.
   cluster.restart(0);
   await cluster.awaitLeader();
-  for (let at = 0; at < 20; at++) expect(await client.get(`new ${at}`)).toBe(`${at}`);
+  expect(await readValues()).toEqual(values);
   expect(await client.get("old 7")).toBe("7");
   const members = await cluster.client().members();
   const lost = members.members.find(({ address }) => address === cluster.address(1))!;
@@ -106,7 +108,7 @@ test("a member whose folder is restored again forms no quorum without the writes
   });
   await cluster.kill9(0);
   await cluster.client({}, [cluster.ports[2]!, cluster.ports[added]!]).put("quorum of the two", "1");
-  for (let at = 0; at < 20; at++) expect(await client.get(`new ${at}`)).toBe(`${at}`);
+  expect(await readValues()).toEqual(values);
 }, 60_000);
 
 test("folders from different backups, or prepared and empty ones, form no cluster, and each server logs the reason", async () => {

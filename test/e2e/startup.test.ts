@@ -206,7 +206,9 @@ test("a node whose folder was emptied never votes again, and tells how to replac
   await cluster.kill9(other);
   cluster.restart(lost);
   expect(await cluster.servers[lost]!.ended()).toBe(2);
-  await until("the leader stepped down", async () => (await cluster.leader()) === undefined);
+  await cluster.awaitStatus("the leader stepped down", (nodes) =>
+    nodes.every(({ role }) => role !== "leader"),
+  );
   expect(await cluster.cli(["--timeout", "300ms", "get", "before"])).toMatchObject({ code: 3 });
   // With its old folder, the node is accepted again.
   rmSync(cluster.dataDir(lost), { recursive: true });

@@ -11,7 +11,7 @@ const limits = { keyBytes: 1000, valueBytes: "1MiB" };
 let cluster: Cluster;
 let client: KVClient;
 beforeAll(async () => {
-  cluster = await Cluster.start({ limits });
+  cluster = await Cluster.start({ nodes: 1, limits });
   client = cluster.client();
 }, 30_000);
 afterAll(async () => {
@@ -89,6 +89,15 @@ describe("binary keys and values round-trip", () => {
 });
 
 describe("what is over a limit is refused with status 4", () => {
+  // The longest key and the longest value must also reach the followers.
+  let cluster: Cluster;
+  let client: KVClient;
+  beforeAll(async () => {
+    cluster = await Cluster.start({ limits });
+    client = cluster.client();
+  }, 30_000);
+  afterAll(() => cluster?.[Symbol.asyncDispose]());
+
   test("by the library, and the other writes succeed", async () => {
     const around = [client.put("a", "1"), client.put("b", "2")];
     const big = client.put("c", new Uint8Array(1024 * 1024 + 1));
