@@ -4,8 +4,8 @@ import { clientEndsOf } from "../../src/client/client-ends.ts";
 import { type KVClient, makeKVClient } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
-import { hello, Stranger } from "./stranger.ts";
 import { smallLimits } from "./small-limits.ts";
+import { hello, Stranger } from "./stranger.ts";
 import { until } from "./wait.ts";
 
 // Real servers with few file descriptors. Strangers and clients take as many as they can. Goal: the log, the store and
