@@ -27,10 +27,11 @@ export async function startKVServer(
   options: Pick<KVServerOptions, "log" | "join"> = {},
 ): Promise<KVServer> {
   const { config, warnings } = parseServerConfig(readConfigFile(path, configBytesMax), path);
-  if (config.http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
+  const { http, ...withoutHttp } = config;
+  if (http !== undefined) warnings.push(`${path}: http is ignored; only "kvraft server" serves HTTP`);
   for (const warning of warnings) options.log?.("warn", warning);
   // Replace the worker threads of `realEnv` with those of the embedded database (`envOf`), which do the same work. The
   // threads of `realEnv` cannot be used here: they run main.ts, which is not in the npm package.
   const { workers } = envOf({});
-  return KVServer.start({ ...config, http: undefined }, { ...options, env: { ...realEnv(), workers } });
+  return KVServer.start(withoutHttp, { ...options, env: { ...realEnv(), workers } });
 }
