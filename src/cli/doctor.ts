@@ -123,7 +123,7 @@ function findingText({ file, offset, block, lastBlock, key, found, wanted, advic
         : ` blocks ${block} to ${lastBlock}`,
     key === undefined ? "" : ` key ${key}`,
   ];
-  return `"${file}"${places.join("")}: found ${found}; wanted ${wanted}; ${advice}`;
+  return `"${file}"${places.join("")}; found: ${found}; wanted: ${wanted}; ${advice}`;
 }
 
 function count(number: number, what: string): string {

@@ -144,11 +144,11 @@ test("doctor prints every problem to stdout, with status 1", async () => {
   expect([status, err]).toEqual([1, ""]);
   const advice = replaceNodeAdvice;
   expect(out).toContain(
-    `wrong: "${folder}/identity": found its checksum fails; wanted a whole identity; ${advice}\n`,
+    `wrong: "${folder}/identity"; found: its checksum fails; wanted: a whole identity; ${advice}\n`,
   );
   expect(out).toMatch(
     new RegExp(
-      `wrong: "${run}" block \\d+: found the checksum does not match; wanted the block as it was written; ${advice}\n`,
+      `wrong: "${run}" block \\d+; found: the checksum does not match; wanted: the block as it was written; ${advice}\n`,
     ),
   );
   expect(out).toEndWith(`2 findings in "${folder}"; nothing was changed\n`);

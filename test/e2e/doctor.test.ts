@@ -106,13 +106,13 @@ test("doctor reports damage in the log, in a run and in MANIFEST for each file, 
   const { code, stdout, stderr } = await kvraft(["doctor", folder]);
   expect({ code, stderr }).toEqual({ code: 1, stderr: "" });
   expect(stdout).toContain(
-    `wrong: "${log}" at byte ${batch.offset}: found a batch whose checksum is wrong; wanted batch `,
+    `wrong: "${log}" at byte ${batch.offset}; found: a batch whose checksum is wrong; wanted: batch `,
   );
   expect(stdout).toMatch(
-    new RegExp(`wrong: "${first}" block \\d+: found the checksum does not match; wanted `),
+    new RegExp(`wrong: "${first}" block \\d+; found: the checksum does not match; wanted: `),
   );
   expect(stdout).toContain(
-    `wrong: "${second}": found no such file; wanted the file that MANIFEST names; replace this node`,
+    `wrong: "${second}"; found: no such file; wanted: the file that MANIFEST names; replace this node`,
   );
   expect(stdout).toEndWith(`3 findings in "${folder}"; nothing was changed\n`);
   const manifest = join(folder, "store/MANIFEST");
@@ -120,7 +120,7 @@ test("doctor reports damage in the log, in a run and in MANIFEST for each file, 
   const without = await kvraft(["doctor", folder]);
   expect(without.code).toBe(1);
   expect(without.stdout).toContain(
-    `wrong: "${manifest}": found its checksum does not match; wanted a whole MANIFEST`,
+    `wrong: "${manifest}"; found: its checksum does not match; wanted: a whole MANIFEST`,
   );
 }, 60_000);
 

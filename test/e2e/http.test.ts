@@ -65,6 +65,7 @@ test("a server whose HTTP port is taken ends with 2", async () => {
   server.start();
   expect(await server.ended(60_000)).toBe(2);
   expect(server.log).toContain(`Cannot listen on ${new URL(url).host}: the port is in use`);
+  expect(server.log).toContain("http.listen");
 });
 
 test("an open stream does not keep a server from stopping", async () => {

@@ -196,7 +196,8 @@ async function serveHttp(
     openHttpPort(server, { http, limits }, log);
   } catch (error) {
     await server.stop();
-    throw error;
+    if (!(error instanceof KvraftError)) throw error;
+    throw new KvraftError(error.code, `${error.message} (the setting http.listen)`);
   }
 }
 
