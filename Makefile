@@ -83,7 +83,8 @@ NOT_UNIT := test/e2e/ test/chaos/ test/programs/ $(SEARCHES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE)) && \
 	$(TEST) --timeout 120000 $(ALONE)
-SEARCH = $(TEST) --timeout 3600000 $(SEARCHES)
+SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
+WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
 test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
@@ -93,7 +94,7 @@ unit-then-e2e:
 	$(E2E)
 
 searches-when-idle:
-	@output=$$(nice -n 19 env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
+	@output=$$($(WHEN_IDLE) env $(SEARCH) 2>&1); status=$$?; printf '%s\n' "$$output"; exit $$status
 
 unit: $(STAMP) ## Tests of the parts, in process
 	$(UNIT)

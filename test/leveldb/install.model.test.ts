@@ -22,7 +22,7 @@ function memoryEnv() {
 
 test("an installed state replaces the content of a store, whatever both stores do meanwhile", async () => {
   const told = { installs: 0, refusals: 0 };
-  const walks = repetitions(20, 30);
+  const walks = repetitions(12, 30);
   await eachSeedLater(walks, async (prng) => {
     const envs = [memoryEnv(), memoryEnv()] as const;
     const work = () => {

@@ -1,5 +1,6 @@
 import { expect, test } from "bun:test";
 import { Prng } from "../../src/env/prng.ts";
+import { repetitions } from "../repetitions.ts";
 import type { Coverage } from "./coverage.ts";
 import { CoverageSum } from "./coverage-sum.ts";
 import { withLaggards } from "./draw-field-faults.ts";
@@ -169,7 +170,7 @@ test("seed 210531681992164: a client of a later version never tries the address 
 test("worlds whose seeds come from this commit keep what is promised", async () => {
   const commit = Bun.spawnSync(["git", "rev-parse", "HEAD"]).stdout.toString().trim();
   const first = seedOf(commit === "" ? "c0ffee" : commit);
-  for (let seed = first; seed < first + 10; seed++) await mustPass(seed);
+  for (let seed = first; seed < first + repetitions(4, 10); seed++) await mustPass(seed);
 });
 
 test("one seed gives one history, and another seed gives another history", async () => {

@@ -56,7 +56,9 @@ test("the tests of the client pass on Node.js", async () => {
   });
   await Bun.write(join(folder, "main.mjs"), outputs[0]!);
   const variables = { SERVER_BINARY: binary, FREE_PORTS: freePorts(30).join() };
-  const output = await run([runtimes.node, "--test-reporter=spec", "main.mjs"], folder, variables);
+  // The tests make much short-lived garbage. More room for it saves collections.
+  const flags = ["--test-reporter=spec", "--max-semi-space-size=128", "--min-semi-space-size=32"];
+  const output = await run([runtimes.node, ...flags, "main.mjs"], folder, variables);
   const passed = Number(/ pass (\d+)$/m.exec(output)?.[1]);
   console.log(`${passed} tests of the client passed on Node.js`);
   expect(passed).toBeGreaterThan(150);

@@ -151,11 +151,12 @@ describe("with abstract-level", () => {
     },
   );
 
-  test.concurrent.each(Object.entries(runtimes))(
+  // On Bun, the suite runs only with SLOW=1. The code is the same, and most other tests use the client on Bun.
+  test.concurrent.each(Object.entries(process.env["SLOW"] ? runtimes : { node }))(
     "on %s, the cluster passes the official suite",
     async (name, runtime) => {
       const program = await project.program("cluster-suite");
-      const output = await project.run(runtime, program, name === "node" ? url : smallUrl);
+      const output = await project.run(runtime, program, url);
       const { passed, failures, supports } = JSON.parse(output);
       console.log(
         `KvraftClusterLevel on ${name}: ${passed} assertions of the official suite passed, ${failures.length} failed`,
