@@ -13,8 +13,10 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.
 SEARCHES := test/sim/ \
 	$(patsubst %,test/%.test.ts,history/linearizability leveldb/crash raft/random-cluster raftlog/compaction-crash)
-# Only the searches run beside these: they measure time or memory, or use the default ports.
-ALONE := $(patsubst %,test/e2e/%.test.ts,bursts client-memory crash dev handover readme)
+# Only the searches run beside these: they measure memory, or use the default ports.
+IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev readme)
+# Nothing runs beside these: they measure time.
+ALONE := $(patsubst %,test/e2e/%.test.ts,bursts crash handover)
 
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-security bench-operations clean
@@ -81,13 +83,15 @@ release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGE
 .PHONY: searches searches-when-idle unit-then-e2e
 NOT_UNIT := test/e2e/ test/chaos/ test/programs/ $(SEARCHES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
-E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs $(addprefix --path-ignore-patterns=,$(ALONE)) && \
-	$(TEST) --timeout 120000 $(ALONE)
+E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs \
+	$(addprefix --path-ignore-patterns=,$(IN_TURN) $(ALONE)) && $(TEST) --timeout 120000 $(IN_TURN)
+E2E_ALONE = $(TEST) --timeout 120000 $(ALONE)
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
 
 test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
+	$(E2E_ALONE)
 
 unit-then-e2e:
 	$(UNIT)
@@ -104,6 +108,7 @@ searches: $(STAMP) ## The simulator with its canaries, and crashes at every step
 
 e2e: build ## Tests of the built binary and the package: kill -9, damage, the README's commands
 	$(E2E)
+	$(E2E_ALONE)
 
 sim: $(STAMP) ## Random worlds in virtual time: RUNS=100, or SEED=n with TRACE=1, SHRINK=1
 	@$(BUN) test/sim/main.ts

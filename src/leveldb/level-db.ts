@@ -254,8 +254,8 @@ export class LevelDB {
   }
 
   /**
-   * Deletes `key`. A missing key is not an error. The rules of `put` for `sequence`, durability, installs and errors apply
-   * here too.
+   * Deletes `key`. A missing key is not an error. All rules in the comment of `put` apply here too: the sequence number, the
+   * durability, the preconditions and the errors.
    */
   delete(key: Bytes, sequence = this.#sequence + 1): void {
     this.#beginWrite(sequence);

@@ -43,8 +43,8 @@ export class Quota {
   #exceededAtMs = 0;
   #freedAtMs = Number.NEGATIVE_INFINITY;
   /**
-   * The value of `store.historyFloor` (the oldest readable revision) when this class last planned a compaction of the whole
-   * store. Another such compaction is useful only after that floor has risen.
+   * The value of `store.historyFloor` (the oldest readable revision) when this class last asked the store to merge all its
+   * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
   /**

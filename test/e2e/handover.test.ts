@@ -23,10 +23,8 @@ test("a leader that stops under load transfers its leadership, and clients wait 
     expect(await cluster.servers[leader]!.ended()).toBe(0);
     await Bun.sleep(200);
     gaps.push(slowest());
-    workload.slowDown();
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
-    await workload.speedUp();
   }
   await expectUnharmed(cluster, workload, `${rounds} leaders stopped in order`, gaps);
   expect(median(gaps)).toBeLessThan(100);
@@ -38,12 +36,9 @@ test("soon after kill -9 of the leader, writes succeed again", async () => {
   const gaps: number[] = [];
   for (let round = 0; round < rounds; round++) {
     const leader = await cluster.awaitLeader();
-    await Bun.sleep(200);
-    await workload.speedUp();
-    await Bun.sleep(50);
+    await Bun.sleep(300);
     await cluster.kill9(leader);
     gaps.push(Math.max(...(await workload.gaps())));
-    workload.slowDown();
     cluster.restart(leader);
     await cluster.awaitCaughtUp(leader);
   }

@@ -257,9 +257,8 @@ export class Admission {
     if (heldBy === undefined) return false;
     const nowMs = clock.monotonicMs();
     if (nowMs - heldBy.askedAtMs < askEveryMs) return true;
-    // If this node has not asked the member for longer than `silenceMs`, restart the timeout for its answer: the member was
-    // silent only because it was not asked. This happens because this node sends no `ask-release` while the peer's old
-    // process still answers pings.
+    // `#awaitEarlier` does not always call this method, so the last request may be more than `silenceMs` ago. The member has
+    // then had no reason to answer. Restart its timeout, so that it does not count as silent.
     if (nowMs - heldBy.askedAtMs > silenceMs) heldBy.heardAtMs = nowMs;
     heldBy.askedAtMs = nowMs;
     const bootId = this.admittedBoot(heldBy.member)?.id;
@@ -337,7 +336,7 @@ export class Admission {
   }
 
   /**
-   * Makes a peer's new process (`applicant`) wait for admission, and resets its check to the first phase. Called when
+   * Makes a peer's new process (`applicant`) wait again until the old process is gone (the phase `earlier`). Called when
    * `member` reports that it still accepts Raft messages from another process with the same node id.
    */
   #hold(nodeId: NodeId, node: NodeProcesses, applicant: Applicant, member: NodeId): void {
