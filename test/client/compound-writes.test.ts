@@ -144,9 +144,11 @@ test("update changes nothing when its function throws, and gives up when its tim
       await client.put("a", "other");
       return "mine";
     };
-    const late = (await client
-      .update("a", always, { timeoutMs: 50 })
-      .catch((error: unknown) => error)) as KVError;
+    const giveUp = async () =>
+      (await client.update("a", always, { timeoutMs: 50 }).catch((error: unknown) => error)) as KVError;
+    // If the time ends while a write is under way, the outcome is rightly unknown. That is not the case under test.
+    let late = await giveUp();
+    for (let tries = 0; tries < 20 && late.outcome === "unknown"; tries++) late = await giveUp();
     expect([late.outcome, late.code]).toEqual(["not-done", "Deadline"]);
     expect(late.message).toContain("other programs have changed the key");
     expect(await client.get("a")).toBe("other");

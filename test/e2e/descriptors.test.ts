@@ -87,8 +87,13 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   const away = (leader + 1) % 3;
   const client = cluster.client({ timeoutMs: 20_000 });
   const value = "x".repeat(1_000);
-  const fill = (from: number) =>
-    Promise.all(Array.from({ length: 800 }, (_, at) => client.put(`k${(from + at) % 3_000}`, value)));
+  // A merge can remove hundreds of files at any moment, so the test counts them after each step.
+  const runs: number[] = [];
+  const countRuns = () => runs.push(...cluster.ports.map((_, index) => runsOf(cluster.dataDir(index))));
+  const fill = async (from: number) => {
+    await Promise.all(Array.from({ length: 800 }, (_, at) => client.put(`k${(from + at) % 3_000}`, value)));
+    countRuns();
+  };
   for (const from of [0, 800]) await fill(from);
   await cluster.kill9(away);
   for (const from of [1_600, 2_400, 400]) await fill(from);
@@ -98,7 +103,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   cluster.restart(away);
   await cluster.awaitEqual(30_000);
   expect(cluster.logOf(away)).toContain("Installed the state");
-  const runs = cluster.ports.map((_, index) => runsOf(cluster.dataDir(index)));
+  countRuns();
   const open = cluster.servers.map(({ pid }) => descriptorsOf(pid));
   process.stdout.write(`runs ${runs.join(", ")}; descriptors ${open.join(", ")}\n`);
   expect(Math.max(...open)).toBeLessThan(195);
