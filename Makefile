@@ -7,7 +7,7 @@ STAMP := node_modules/.installed
 VERSION := $(shell sed -n 's/.*"version": "\(.*\)".*/\1/p' package.json)
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
 SOURCES := $(shell find src -name '*.ts' 2>/dev/null) $(wildcard web/*.* web/*/*)
-# A test process is too short for the last tier of the JIT, and shares its processors with other tests. Test files share
+# A test process ends too soon to gain from the last tier of the JIT, and has no spare core for the collector. Test files share
 # the code that is loaded and compiled already. The servers of test/e2e run without these variables.
 TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 # These tests only compute, and no real clock limits them. So they can use the processor time that other tests leave over.

@@ -44,7 +44,6 @@ function Console() {
 function Session() {
   const { data: access, error } = useLoad(loadAccess, [], accessEveryMs);
   if (access && (!access.usersOn || access.user)) return <Pages {...access} />;
-  if (!access && !error) return null;
   return (
     <>
       <Header />

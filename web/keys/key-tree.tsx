@@ -25,7 +25,7 @@ const earlyListsMax = 6;
 /** Returns the part of a key behind its last folder. A slash at the end belongs to this part. */
 const lastPartOf = (key: string) => key.slice(key.slice(0, -1).lastIndexOf("/") + 1);
 
-/** Returns the folder directly below `prefix` that contains `key`, or none. A key that lies too deep gets none. */
+/** Returns the folder directly below `prefix` that contains `key`, or an empty list. It ignores a very deep key. */
 function folderToward(key: string | undefined, prefix: string): string[] {
   if (!key?.startsWith(prefix) || key.split("/").length > earlyListsMax) return [];
   const slash = key.indexOf("/", prefix.length);

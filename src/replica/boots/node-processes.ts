@@ -55,8 +55,8 @@ export interface Applicant {
 }
 
 /**
- * What this node knows about the processes that use one peer's node id. There can be several, for example after the peer has
- * restarted or its data folder was copied.
+ * This record tracks the processes of one peer. Several processes can use the peer's node id, for example after a restart
+ * or after somebody has copied the peer's data folder.
  */
 export interface NodeProcesses {
   /** The only process with this node id from which this node accepts Raft messages. */
