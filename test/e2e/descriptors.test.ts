@@ -89,10 +89,14 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   const value = "x".repeat(1_000);
   // A merge can remove hundreds of files at any moment, so the test counts them after each step.
   const runs: number[] = [];
-  const countRuns = () => runs.push(...cluster.ports.map((_, index) => runsOf(cluster.dataDir(index))));
+  const open: number[] = [];
+  const countFiles = () => {
+    runs.push(...cluster.ports.map((_, index) => runsOf(cluster.dataDir(index))));
+    open.push(...cluster.servers.filter(({ isRunning }) => isRunning).map(({ pid }) => descriptorsOf(pid)));
+  };
   const fill = async (from: number) => {
     await Promise.all(Array.from({ length: 800 }, (_, at) => client.put(`k${(from + at) % 3_000}`, value)));
-    countRuns();
+    countFiles();
   };
   for (const from of [0, 800]) await fill(from);
   await cluster.kill9(away);
@@ -103,8 +107,7 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
   cluster.restart(away);
   await cluster.awaitEqual(30_000);
   expect(cluster.logOf(away)).toContain("Installed the state");
-  countRuns();
-  const open = cluster.servers.map(({ pid }) => descriptorsOf(pid));
+  countFiles();
   process.stdout.write(`runs ${runs.join(", ")}; descriptors ${open.join(", ")}\n`);
   expect(Math.max(...open)).toBeLessThan(195);
   // These are far more files than one thread keeps open.

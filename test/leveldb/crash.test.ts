@@ -6,6 +6,7 @@
  * image that a crash before any step may leave. It also opens the images of a second crash, at any step of that open
  * and of the merges after it. Equal images are opened once. The present content of each store is checked. If two stores
  * have equal files after the open, only one is checked for its metadata and its past, and only that one continues.
+ * SLOW=1 checks the metadata and the past of each store.
  * For a second crash the test tries at most 8 images for each step, evenly spaced.
  */
 import { beforeAll, expect, test } from "bun:test";
@@ -13,7 +14,7 @@ import type { LevelDB } from "../../src/leveldb/level-db.ts";
 import { filesOf, readManifest } from "../../src/leveldb/manifest.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { KvraftError } from "../../src/lib/error.ts";
-import { repetitions } from "../repetitions.ts";
+import { isThorough, repetitions } from "../repetitions.ts";
 import { imagesOf } from "./crash-images.ts";
 import {
   floorOf,
@@ -238,7 +239,7 @@ class Recovery {
     expect(store.sequence, where).toBe(lastSequenceOf(store.applied.index));
     const isNew = this.isNew(disk);
     this.#expectPresent(store, where);
-    if (isNew) this.#expectHistory(store, where);
+    if (isNew || isThorough) this.#expectHistory(store, where);
     this.#last = { store, disk, work: () => workers.settle(), where, isNew };
     return { store };
   }

@@ -5,6 +5,7 @@ import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/co
 import { Glob } from "bun";
 import { publint } from "publint";
 import { exports } from "../../../package.json";
+import { isThorough } from "../../repetitions.ts";
 import { Cluster } from "../cluster.ts";
 import { cleanUp } from "../processes.ts";
 import { Project } from "./project.ts";
@@ -152,7 +153,7 @@ describe("with abstract-level", () => {
   );
 
   // On Bun, the suite runs only with SLOW=1. The code is the same, and most other tests use the client on Bun.
-  test.concurrent.each(Object.entries(process.env["SLOW"] ? runtimes : { node }))(
+  test.concurrent.each(Object.entries(isThorough ? runtimes : { node }))(
     "on %s, the cluster passes the official suite",
     async (name, runtime) => {
       const program = await project.program("cluster-suite");
@@ -176,7 +177,7 @@ describe("with abstract-level", () => {
 
   // One of the six tests needs 10,000 round trips, one after the other. It runs only with SLOW=1.
   test.concurrent("the tests of y-leveldb pass on the cluster", () =>
-    process.env["SLOW"]
+    isThorough
       ? passesYLevelDB(6, node, smallUrl)
       : passesYLevelDB(5, node, smallUrl, "--filter", "^(?!.*many updates)"));
 });
