@@ -32,9 +32,9 @@ $(STAMP): package.json package-lock.json
 	@touch $@
 
 # Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the folder it runs in.
-# The second line shortens the start-up: no parsing, only the code of the command, and no JIT for code that runs once.
+# The second line shortens the start-up: the binary parses nothing, and loads only the code of its command.
 COMPILE = $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --format=esm \
-	  --bytecode --splitting --compile-jit-policy=8 \
+	  --bytecode --splitting \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \
 	  --define KVRAFT_COMMIT='"$(COMMIT)"' --outfile $@ src/main.ts

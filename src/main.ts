@@ -2,10 +2,6 @@
 if (Bun.isMainThread) void import("./cli/program.ts").then(({ runProgram }) => runProgram());
 else void runThread();
 
-// The binary starts with a JIT compiler that waits longer than usual (see the Makefile), because most commands end before
-// compiled code would pay off. A thread that still runs after two seconds gets the normal compiler.
-setTimeout(() => Bun.unsafe.setJITPolicy(1), 2_000).unref();
-
 /**
  * The entry point of a background thread. It runs either the store's worker, which flushes and merges files, or the code
  * that writes a backup for a download.
