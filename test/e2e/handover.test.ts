@@ -9,7 +9,8 @@ import { median, Workload } from "./workload.ts";
 
 afterAll(cleanUp);
 
-const rounds = 5;
+/** Single rounds take several times as long when the disk is busy. The median of many rounds ignores them. */
+const rounds = 11;
 
 test("a leader that stops under load transfers its leadership, and clients wait less than 100 ms", async () => {
   await using cluster = await Cluster.start();
