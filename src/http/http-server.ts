@@ -43,9 +43,10 @@ export class HttpServer {
     return this.#listener.port;
   }
 
-  close(): void {
-    this.#listener.close();
+  /** Resolves when the port and all its connections are closed. */
+  close(): Promise<void> {
     this.#clients.close();
+    return this.#listener.close();
   }
 
   #answer(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {

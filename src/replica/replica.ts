@@ -278,9 +278,18 @@ export class Replica {
       await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
-  /** Stops the replica and flushes the applied state to disk. Throws a KvraftError if the flush fails, but stops anyway. */
+  /** Stops everything that writes to the store or the log, and the search for members' new addresses. */
   stop(): void {
-    this.#halt();
+    this.driver.stop();
+    this.#snapshotFetch.stop();
+    this.addresses.stop();
+  }
+
+  /**
+   * Flushes the applied state to disk and closes the store. Call it after `stop`. Blocks the event loop until the disk has
+   * finished. Throws a KvraftError if the flush fails, but closes the store anyway.
+   */
+  flushAndCloseStore(): void {
     try {
       this.driver.flushStore();
     } finally {
@@ -288,22 +297,9 @@ export class Replica {
     }
   }
 
-  /** Stops the replica after a fault. Closes the store without flushing it. */
-  abandon(): void {
-    this.#halt();
-    this.store.close();
-  }
-
   /** Closes the connections to the peers, and resolves when they are closed. */
   closed(): Promise<void> {
     return this.peers.close();
-  }
-
-  /** Stops everything that writes to the store or the log. Also stops the search for members' new addresses. */
-  #halt(): void {
-    this.driver.stop();
-    this.#snapshotFetch.stop();
-    this.addresses.stop();
   }
 
   #openLog(): Persister {

@@ -80,8 +80,8 @@ export async function startKVServer(config: ServerConfig, options: KVServerOptio
  *   (`Formation`), or joins one if `join` is set (`Joining`).
  * - Connections: `#greet` accepts or refuses each one. `#frame` passes its frames to the `Node`, or to `Formation` while
  *   there is no node yet.
- * - End: `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#close`, and then `stopped`
- *   resolves.
+ * - End: `stop` begins a requested shutdown, and `#fail` begins one after a fault. Both call `#disconnect` and `#end`,
+ *   and then `stopped` resolves.
  */
 export class KVServer {
   /** Resolves when the server has stopped: with the error that stopped it, or with undefined after a clean `stop`. */
@@ -97,6 +97,8 @@ export class KVServer {
   readonly #folder: DataFolder;
   readonly #ended = Promise.withResolvers<KvraftError | undefined>();
   readonly #ports: ServerPorts;
+  readonly #portsClosed = Promise.withResolvers<void>();
+  readonly #otherPortsClosed: Promise<void>[] = [];
   readonly #acceptedPeers = new AcceptedPeers({
     each: (visit) => this.#ports.each("peer", visit),
     closeWhere: (mustClose, text) => this.#ports.closeWhere("peer", mustClose, text),
@@ -201,7 +203,7 @@ export class KVServer {
   }
 
   /**
-   * Shuts the server down cleanly: transfers the leadership, flushes the store, and sends the last replies. Safe to call
+   * Shuts the server down cleanly: transfers the leadership, closes the connections, and flushes the store. Safe to call
    * more than once. If the flush fails, `stopped` resolves with the error, but no data is lost: the next start replays the
    * log.
    */
@@ -214,10 +216,18 @@ export class KVServer {
       // Close the server, unless a fatal error during `handOver` (the leadership transfer) has already closed it.
       if (!this.#ignoresFrames) {
         this.#ignoresFrames = true;
-        await this.#close(this.#stopNode());
+        this.#node?.stop();
+        // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
+        await this.#disconnect();
+        this.#end(this.#closeStore());
       }
     }
     await this.stopped;
+  }
+
+  /** Registers a port that uses this server. At a stop, `close` runs after the native ports have closed. */
+  closeAtStop(close: () => Promise<void>): void {
+    this.#otherPortsClosed.push(this.#portsClosed.promise.then(close));
   }
 
   /**
@@ -491,19 +501,18 @@ export class KVServer {
     this.#log("error", error.message);
     this.#formation?.stop();
     this.#joining?.stop();
-    this.#node?.abandon();
-    void this.#close(error);
+    this.#node?.stop();
+    this.#node?.replica.store.close();
+    void this.#disconnect().then(() => this.#end(error));
   }
 
-  /**
-   * Stops the node and flushes its applied state to disk. Returns an error if the flush fails or the data folder is gone.
-   */
-  #stopNode(): KvraftError | undefined {
+  /** Flushes the applied state to disk and closes the store. Returns an error if the flush fails or the folder is gone. */
+  #closeStore(): KvraftError | undefined {
     try {
       const gone = this.#folder.whyGone;
-      if (gone === undefined) this.#node?.stop();
+      if (gone === undefined) this.#node?.replica.flushAndCloseStore();
       else {
-        this.#node?.abandon();
+        this.#node?.replica.store.close();
         this.#log("error", gone.message);
       }
       return gone;
@@ -514,10 +523,16 @@ export class KVServer {
     }
   }
 
-  async #close(error: KvraftError | undefined): Promise<void> {
+  /** Sends the last replies. Resolves when all ports and connections are closed. */
+  async #disconnect(): Promise<void> {
     this.#folderWatch?.cancel();
     this.security.stop();
     await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
+    this.#portsClosed.resolve();
+    await Promise.all(this.#otherPortsClosed);
+  }
+
+  #end(error: KvraftError | undefined): void {
     this.#folder.close(error === undefined);
     this.#ended.resolve(error);
   }

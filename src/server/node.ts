@@ -158,16 +158,16 @@ export class Node {
     this.#requests.handle(connection, frame);
   }
 
-  /** Stops the node and flushes its applied state to disk. Throws a KvraftError if the flush fails, but stops anyway. */
+  /** Stops the node and answers the waiting requests. The store stays open, and the caller must close it. */
   stop(): void {
-    this.#halt();
+    this.#expiry?.cancel();
+    this.#snapshotRequests.stop();
+    this.#ownAddress.stop();
+    this.users.stop();
+    this.service.watches.stop();
+    this.#lostLeadership();
+    this.#dirty.flush();
     this.replica.stop();
-  }
-
-  /** Stops the node after a fatal error, without writing anything. */
-  abandon(): void {
-    this.#halt();
-    this.replica.abandon();
   }
 
   #makeRequestMeter(): RequestMeter {
@@ -182,16 +182,6 @@ export class Node {
           log("warn", slowRequestLine(group, nowMs, driver.meter));
       },
     });
-  }
-
-  #halt(): void {
-    this.#expiry?.cancel();
-    this.#snapshotRequests.stop();
-    this.#ownAddress.stop();
-    this.users.stop();
-    this.service.watches.stop();
-    this.#lostLeadership();
-    this.#dirty.flush();
   }
 
   /** Returns the callbacks for `Replica`. They use fields of this `Node`, so they must not run before those are set. */

@@ -1,9 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
 import { join } from "node:path";
 import { sampleIn } from "../server/scrape.ts";
 import { Cluster } from "./cluster.ts";
-import { freePorts } from "./ports.ts";
+import { freePorts, isPortFree } from "./ports.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
 import { until } from "./wait.ts";
@@ -169,6 +171,27 @@ test("a follower whose log or store hangs delays no client, and stops when it is
   hanging.heal(two);
   cluster.restart(two);
   await cluster.awaitEqual();
+}, 60_000);
+
+test("a leader that stops closes all connections before its last flush, so that no client waits for its disk", async () => {
+  const hanging = await HangingCluster.start();
+  await using cluster = hanging.cluster;
+  await cluster.client().put("unflushed", "value");
+  const leader = await cluster.awaitLeader();
+  const server = cluster.servers[leader]!;
+  const httpPort = Number(server.environment["KVRAFT_HTTP_LISTEN"]!.split(":")[1]);
+  const ports = [cluster.ports[leader]!, httpPort];
+  const sockets = ports.map((port) => connect(port, "127.0.0.1").on("error", () => {}));
+  await Promise.all(sockets.map((socket) => once(socket.resume(), "connect")));
+  hanging.hang(leader, "store");
+  server.signal("SIGTERM");
+  await until("a flush that hangs", () => existsSync(join(folderOf(cluster, leader), "store-held")));
+  expect(ports.map(isPortFree)).toEqual([true, true]);
+  await until("closed connections", () => sockets.every((socket) => socket.destroyed));
+  hanging.heal(leader);
+  // Status 0 shows that the flush was still waiting. The server gives up after 5 s, with status 1.
+  expect(await server.ended()).toBe(0);
+  expect(await cluster.client().get("unflushed")).toBe("value");
 }, 60_000);
 
 test("a server that gets no thread for its store stops, tells how to correct it, and loses no write", async () => {

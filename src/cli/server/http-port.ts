@@ -14,7 +14,7 @@ import { buildOfProgram } from "../version.ts";
 import { saveInThread } from "./backup-thread.ts";
 
 /**
- * Opens the HTTP port of a running server. The port closes after the server has stopped. Throws KvraftError if the port
+ * Opens the HTTP port of a running server. The port closes when the server stops. Throws KvraftError if the port
  * cannot be opened.
  */
 export function openHttpPort(
@@ -31,7 +31,7 @@ export function openHttpPort(
     build: buildOfProgram(),
     saveBackup: saveInThread,
   });
-  void server.stopped.then(() => port.close());
+  server.closeAtStop(() => port.close());
   const protocol = server.security.tls ? "HTTPS" : "HTTP";
   log(
     "info",

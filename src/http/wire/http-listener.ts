@@ -66,15 +66,17 @@ export class HttpListener implements StreamOwner {
     return this.#acceptor.port;
   }
 
-  /** Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. */
-  close(): void {
+  /**
+   * Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. Resolves when
+   * none is open.
+   */
+  async close(): Promise<void> {
     this.#isClosing = true;
     this.#acceptor.close();
     this.#sweep?.cancel();
     if (this.#streams.size === 0) return;
-    this.clock.after(stopMsMax, () => {
-      for (const stream of this.#streams) stream.terminate();
-    });
+    await new Promise<void>((resolve) => this.clock.after(stopMsMax, resolve));
+    for (const stream of this.#streams) stream.terminate();
   }
 
   gone(stream: SocketStream, problem: string | undefined): void {
