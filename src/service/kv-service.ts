@@ -202,7 +202,7 @@ export class KvService {
     const started = driver.start(owned);
     if (started.ok)
       this.#waiters.add(started.index, started.term, session, caller, deadlineMs, login?.principal);
-    else if (started.reason === "busy") caller.refused("ErrBusy", busyText);
+    else if (started.reason === "busy") caller.refused("ErrBusy", leaderBusyText);
     else caller.refused("ErrWrongLeader", "This node does not lead any more");
   }
 
@@ -455,6 +455,7 @@ export class KvService {
 }
 
 const busyText = "Too many requests wait already; try again in a moment";
+const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
 /**
  * The longest time, in ms, that a read waits for this follower to apply the log up to the read index. After that, the
  * follower forwards the read to the leader.

@@ -208,3 +208,31 @@ describe("members that were learned", () => {
     expect(one.ends.map(({ address }) => address.port)).toEqual([1, 2, 3, 7, 8]);
   });
 });
+
+describe("after the first round", () => {
+  const naming = (port: number) => ({ ...refusing, leader: { host: "a", port } });
+  /** Fails the present attempt, and returns the pause. Each attempt is one second after the last. */
+  let nowMs = 0;
+  const fail = (one: LeaderSearch, failure: Parameters<LeaderSearch["failed"]>[1]) => {
+    nowMs += 1_000;
+    return one.failed(one.current, failure, 400, nowMs);
+  };
+
+  test("the search asks a newly named leader without a pause", () => {
+    const one = search();
+    expect([1, 2, 3, 4].map(() => fail(one, refusing))).toEqual([0, 0, 10, 20]);
+    expect(fail(one, naming(3))).toBe(0);
+    expect(one.current).toBe(ends[2]!);
+    one.found(one.current);
+    expect([1, 2, 3].map(() => fail(one, refusing))).toEqual([0, 0, 10]);
+    expect(fail(one, naming(3))).toBe(0);
+  });
+
+  test("the search pauses when servers name each other, or always name another address", () => {
+    const circle = search();
+    expect([2, 1, 2, 1, 2].map((port) => fail(circle, naming(port)))).toEqual([0, 0, 10, 20, 40]);
+    const endless = search();
+    const pauses = [11, 12, 13, 14, 15].map((port) => fail(endless, naming(port)));
+    expect(pauses.map((ms) => ms > 0)).toEqual([false, false, false, true, true]);
+  });
+});

@@ -80,6 +80,8 @@ export class LeaderSearch {
    * that server, which then forwards the requests.
    */
   #leaderNamedBy: ClientEnd | undefined;
+  /** The servers that redirects have named as the leader since the last success. At most as many as there are members. */
+  readonly #namedLeaders = new Set<ClientEnd>();
   /** Set while the client cannot reach `leader`, and sends its requests to the member `via`, which forwards them. */
   #detour: { readonly via: ClientEnd; readonly leader: ClientEnd } | undefined;
   /**
@@ -176,6 +178,7 @@ export class LeaderSearch {
     if (end !== this.current) return;
     if (this.#detour !== undefined) this.#tryLeader(this.#detour.leader);
     if (this.#failureByEnd.size > 0) this.#failureByEnd.clear();
+    if (this.#namedLeaders.size > 0) this.#namedLeaders.clear();
     this.#failures = 0;
     this.#selfNamed = 0;
     this.#hasHeardMember = false;
@@ -219,9 +222,20 @@ export class LeaderSearch {
       // Retry without a pause at first, to find the leader quickly. Start to back off when the number of failures reaches
       // the number of members. Do not pause after a timeout (`isLate`), because the client has already waited.
       const rounds = this.#failures - this.#memberCount;
-      if (rounds >= 0 && !isLate) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
+      const isNewLeader = this.#leaderNamedBy !== undefined && this.#noteNamedLeader(this.current);
+      if (rounds >= 0 && !isLate && !isNewLeader) this.#notBeforeMs = nowMs + this.#backOffMs(rounds);
     }
     return Math.max(0, this.#notBeforeMs - nowMs);
+  }
+
+  /**
+   * Remembers that a redirect has named `leader`. Returns true the first time: an election has probably just ended, and the
+   * client should not pause. Servers that name each other in a circle thus cannot make the client retry without pauses.
+   */
+  #noteNamedLeader(leader: ClientEnd): boolean {
+    if (this.#namedLeaders.has(leader) || this.#namedLeaders.size >= this.#memberCount) return false;
+    this.#namedLeaders.add(leader);
+    return true;
   }
 
   /**
