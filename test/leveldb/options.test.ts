@@ -153,3 +153,21 @@ test("a wrong option is refused by its name", () => {
       `Cannot use the option ${name}: it is`,
     );
 });
+
+test("without fillCache, the search among many versions of one key leaves the cache empty", () => {
+  const db = new TextStore({ versioned: { start: toUtf8("a"), limit: toUtf8("z") } });
+  const key = toUtf8("often");
+  db.put("often", "first");
+  for (let number = 0; number < 200; number++) db.put("often", `${number}`.repeat(200));
+  db.flush();
+  const options = { sequence: 1, fillCache: false };
+  const get = () => expect(db.store.get(key, options)).toEqual(toUtf8("first"));
+  const seek = () => db.store.newIterator(options).seek(key);
+  // The first read also loads the index of the file.
+  db.store.get(key, { fillCache: false });
+  for (const read of [get, seek]) {
+    const reads = blocksReadBy(db, read);
+    expect(reads).toBeGreaterThan(2);
+    expect(blocksReadBy(db, read)).toBe(reads);
+  }
+});

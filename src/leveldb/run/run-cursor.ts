@@ -251,7 +251,7 @@ export class RunCursor implements Cursor {
    */
   #seekInPart(at: number, target: Bytes, sequence: number): void {
     const { table } = this.#run.parts[at]!;
-    const blockNumber = table.blockOf(target, sequence, this.#pointer);
+    const blockNumber = table.blockOf(target, sequence, this.#pointer, this.#fillCache);
     const block = this.#enter(at, blockNumber);
     const row = table.lowerBound(block, this.#pointer, target, sequence);
     if (row < block.count) this.#loadRow(row);

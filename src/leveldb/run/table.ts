@@ -185,13 +185,13 @@ export class Table {
    * (`key`, `sequence`) is either in that block, or is the first row of the next block. For a key outside the file's range,
    * returns the first or the last block. `pointer` is scratch space and may be overwritten.
    */
-  blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer): number {
+  blockOf(key: Bytes, sequence = Infinity, pointer = this.#pointer, fillCache = false): number {
     if (compareBytes(key, this.file.smallest) < 0) return 0;
     if (compareBytes(key, this.file.largest) > 0) return this.footer.dataBlocks - 1;
-    return this.#blockOf(key, sequence, pointer);
+    return this.#blockOf(key, sequence, pointer, fillCache);
   }
 
-  #blockOf(key: Bytes, sequence: number, pointer: RowPointer): number {
+  #blockOf(key: Bytes, sequence: number, pointer: RowPointer, fillCache: boolean): number {
     let from = this.#index.blockOf(key);
     if (sequence === Infinity) return from;
     // The versions of one key may span many blocks. Find the block for `sequence` with a binary search that compares with
@@ -199,7 +199,7 @@ export class Table {
     let to = this.#index.lastBlockOf(key);
     while (from < to) {
       const middle = (from + to) >>> 1;
-      const block = this.rows(middle);
+      const block = this.rows(middle, fillCache);
       this.load(pointer, block, block.count - 1);
       if (pointer.isBefore(key, sequence)) from = middle + 1;
       else to = middle;
@@ -243,7 +243,7 @@ export class Table {
 
   #find(key: Bytes, sequence: number, fillCache: boolean): RowPointer | undefined {
     const pointer = this.#pointer;
-    let at = this.#blockOf(key, sequence, pointer);
+    let at = this.#blockOf(key, sequence, pointer, fillCache);
     let block = this.#borrowRows(at, fillCache);
     let row = this.lowerBound(block, pointer, key, sequence);
     if (row === block.count) {
