@@ -251,6 +251,12 @@ function tokenize(
   return { positionals, given, beforeDashes };
 }
 
+/** Tells how to pass an argument that looks like a flag. Returns "" if the command takes no such arguments. */
+function hintForDashes(command: Syntax | undefined): string {
+  if (command?.runsProgram) return "; write -- before the command";
+  return command?.takesBytes ? "; write -- before a key or value that starts with -" : "";
+}
+
 function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | undefined): void {
   const flag = known.find(({ name }) => name === given.name);
   if (flag === undefined) {
@@ -259,9 +265,7 @@ function checkFlag(given: GivenFlag, known: readonly Flag[], command: Syntax | u
       known.filter(({ isHidden }) => !isHidden).map(({ name }) => name),
     );
     const hint =
-      near !== undefined && given.raw.startsWith("--")
-        ? `; did you mean --${near}?`
-        : `; write -- before ${command?.runsProgram ? "the command" : "a key or value that starts with -"}`;
+      near !== undefined && given.raw.startsWith("--") ? `; did you mean --${near}?` : hintForDashes(command);
     throw usageError(`Unknown flag ${given.raw}${hint}`, command);
   }
   if (flag.value !== undefined && given.value === undefined)

@@ -96,10 +96,7 @@ describe("a command line", () => {
       ["get", "k", "--rwa"],
       "Unknown flag --rwa; did you mean --raw?\nUsage: kvraft get <key>... | --prefix P\nHelp:  kvraft help get",
     ],
-    [
-      ["status", "--raw"],
-      "Unknown flag --raw; write -- before a key or value that starts with -\nUsage: kvraft status\nHelp:  kvraft help status",
-    ],
+    [["status", "--raw"], "Unknown flag --raw\nUsage: kvraft status\nHelp:  kvraft help status"],
     [
       ["put", "k", "-v"],
       "Unknown flag -v; write -- before a key or value that starts with -\n" +
