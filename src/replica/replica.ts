@@ -278,7 +278,7 @@ export class Replica {
       await new Promise<void>((resolve) => clock.after(1, resolve));
   }
 
-  /** Stops everything that writes to the store or the log, and the search for members' new addresses. */
+  /** Stops Raft, the state transfer and the search for members' new addresses. The store's worker continues to merge. */
   stop(): void {
     this.driver.stop();
     this.#snapshotFetch.stop();
@@ -291,6 +291,7 @@ export class Replica {
    */
   flushAndCloseStore(): void {
     try {
+      if (this.store.failure !== undefined) throw this.store.failure;
       this.driver.flushStore();
     } finally {
       this.store.close();

@@ -63,6 +63,8 @@ export interface KVServerOptions {
 
 /** Milliseconds between two checks whether the data folder was removed or replaced. */
 const watchFolderEveryMs = 1_000;
+/** At a stop, the flush waits at most this many ms for the native connections to close. A silent one needs much longer. */
+const disconnectMsMax = 200;
 
 /**
  * Starts a server: locks its data folder, listens, and forms or joins a cluster if it belongs to none yet. Resolves when
@@ -219,7 +221,7 @@ export class KVServer {
         this.#node?.stop();
         // The flush blocks the event loop. Disconnect first, so that no client waits for the disk of this server.
         await this.#disconnect();
-        this.#end(this.#closeStore());
+        await this.#end(this.#closeStore());
       }
     }
     await this.stopped;
@@ -523,16 +525,25 @@ export class KVServer {
     }
   }
 
-  /** Sends the last replies. Resolves when all ports and connections are closed. */
+  /** Sends the last replies, and closes all ports. Resolves soon, even if a native connection is still closing. */
   async #disconnect(): Promise<void> {
     this.#folderWatch?.cancel();
     this.security.stop();
-    await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
+    const late = Promise.withResolvers<void>();
+    const timer = this.#env.clock.after(disconnectMsMax, late.resolve);
+    await Promise.race([this.#closeConnections(), late.promise]);
+    timer.cancel();
     this.#portsClosed.resolve();
     await Promise.all(this.#otherPortsClosed);
   }
 
-  #end(error: KvraftError | undefined): void {
+  /** Closes the native ports and the connections to the peers. Safe to call more than once. */
+  async #closeConnections(): Promise<void> {
+    await Promise.all([this.#ports.close(), this.#node?.replica.closed()]);
+  }
+
+  async #end(error: KvraftError | undefined): Promise<void> {
+    await this.#closeConnections();
     this.#folder.close(error === undefined);
     this.#ended.resolve(error);
   }

@@ -1,8 +1,9 @@
 import { afterAll, expect, test } from "bun:test";
 import { once } from "node:events";
-import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { closeGraceMs } from "../../src/rpc/wire-limits.ts";
 import { sampleIn } from "../server/scrape.ts";
 import { Cluster } from "./cluster.ts";
 import { freePorts, isPortFree } from "./ports.ts";
@@ -192,6 +193,44 @@ test("a leader that stops closes all connections before its last flush, so that 
   // Status 0 shows that the flush was still waiting. The server gives up after 5 s, with status 1.
   expect(await server.ended()).toBe(0);
   expect(await cluster.client().get("unflushed")).toBe("value");
+}, 60_000);
+
+test("a flush that continues after its folder was replaced changes nothing in the new folder", async () => {
+  const hanging = await HangingCluster.start();
+  await using cluster = hanging.cluster;
+  await cluster.client().put("early", "value");
+  await cluster.awaitEqual();
+  expect(await cluster.stop(1)).toBe(0);
+  await cluster.client().put("late", "value");
+  await cluster.awaitEqual(20_000, [0, 2]);
+  hanging.hang(0, "store");
+  cluster.servers[0]!.signal("SIGTERM");
+  await until("a flush that hangs", () => existsSync(join(folderOf(cluster, 0), "store-held")));
+  renameSync(cluster.dataDir(0), join(cluster.folder, "moved"));
+  renameSync(cluster.dataDir(1), cluster.dataDir(0));
+  const store = join(cluster.dataDir(0), "store");
+  const content = () => readdirSync(store).map((name) => [name, Bun.hash(readFileSync(join(store, name)))]);
+  const before = content();
+  hanging.heal(0);
+  const status = await cluster.servers[0]!.ended();
+  expect(content()).toEqual(before);
+  expect(status).toBe(1);
+  expect(cluster.logOf(0)).toContain("was removed, moved or replaced while the store was open");
+}, 60_000);
+
+test("a silent connection does not delay the last flush", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  await cluster.client().put("unflushed", "value");
+  const socket = connect({ port: cluster.ports[0]!, host: "127.0.0.1", allowHalfOpen: true });
+  await once(socket, "connect");
+  socket.on("error", () => {});
+  await cluster.status();
+  const manifest = () => readFileSync(join(cluster.dataDir(0), "store", "MANIFEST"), "hex");
+  const before = manifest();
+  cluster.servers[0]!.signal("SIGTERM");
+  await until("the flush", () => manifest() !== before, closeGraceMs - 1_000);
+  socket.destroy();
+  expect(await cluster.servers[0]!.ended()).toBe(0);
 }, 60_000);
 
 test("a server that gets no thread for its store stops, tells how to correct it, and loses no write", async () => {

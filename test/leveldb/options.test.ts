@@ -155,7 +155,7 @@ test("a wrong option is refused by its name", () => {
 });
 
 test("without fillCache, the search among many versions of one key leaves the cache empty", () => {
-  const db = new TextStore({ versioned: { start: toUtf8("a"), limit: toUtf8("z") } });
+  const db = new TextStore({ versioned: { start: new Uint8Array(0) } });
   const key = toUtf8("often");
   db.put("often", "first");
   for (let number = 0; number < 200; number++) db.put("often", `${number}`.repeat(200));

@@ -53,6 +53,11 @@ export class BunDisk implements Disk {
     });
   }
 
+  fileId(path: string): string | undefined {
+    const found = attempt("look at", path, () => fs.statSync(path, { bigint: true, throwIfNoEntry: false }));
+    return found && `${found.dev}:${found.ino}`;
+  }
+
   read(path: string): Bytes | undefined {
     return attempt("read", path, () => {
       try {

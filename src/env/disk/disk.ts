@@ -15,6 +15,11 @@ export interface Disk {
   /** Returns the sorted names of the files in a folder. Returns no names when the folder does not exist. */
   list(path: string): string[];
   exists(path: string): boolean;
+  /**
+   * Returns a text that identifies the file at this path, or undefined if there is none. No other file gets the same text
+   * while this file is open. Only the real disk has this method.
+   */
+  fileId?(path: string): string | undefined;
   /** Returns the whole content of a small file, or undefined when the file does not exist. */
   read(path: string): Bytes | undefined;
   /**

@@ -9,7 +9,7 @@
  * never read. SQLite builds the files, and sqlite-blocks.ts reads them.
  */
 import { Database, SQLiteError, type Statement } from "bun:sqlite";
-import { closeSync, fdatasyncSync, fsyncSync, openSync, rmSync } from "node:fs";
+import { closeSync, fdatasyncSync, fstatSync, fsyncSync, openSync, rmSync, statSync } from "node:fs";
 import { assert } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
@@ -148,9 +148,20 @@ class SqliteTableBuilder implements TableBuilder {
     // Delete the unfinished file to free its disk space. Ignore errors: the store deletes such files when it next opens.
     try {
       this.#closeDatabase();
-      this.#closeDescriptor();
-      rmSync(this.#path, { force: true });
+      try {
+        if (this.#isAtPath()) rmSync(this.#path, { force: true });
+      } finally {
+        this.#closeDescriptor();
+      }
     } catch {}
+  }
+
+  /** Returns false if the path now names another file, because the folder was replaced. */
+  #isAtPath(): boolean {
+    if (this.#descriptor === undefined) return true;
+    const own = fstatSync(this.#descriptor, { bigint: true });
+    const found = statSync(this.#path, { bigint: true });
+    return own.dev === found.dev && own.ino === found.ino;
   }
 
   #begin(): void {

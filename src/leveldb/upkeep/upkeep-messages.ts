@@ -21,6 +21,8 @@ export type UpkeepOrder =
   | {
       readonly kind: "begin";
       readonly folder: string;
+      /** The `Disk.fileId` of the file LOCK when the store was opened. */
+      readonly lockId: string | undefined;
       readonly manifest: Manifest;
       readonly options: UpkeepOptions;
     }

@@ -1,6 +1,7 @@
 import type { WorkerThread } from "../../env/workers.ts";
 import { assert, unreachable } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { lockPath } from "../folder-names.ts";
 import { Install, type InstallHooks } from "../install/install.ts";
 import type { InstallReport, InstallState } from "../install/install-messages.ts";
 import type { Applied, TableFile } from "../manifest.ts";
@@ -47,6 +48,7 @@ export class UpkeepThread {
   readonly runs: RunFolder;
   readonly #env: StoreEnv;
   readonly #options: UpkeepThreadOptions;
+  readonly #lockId: string | undefined;
   #thread: WorkerThread | undefined;
   /** The sealed memtables, newest first, because reads begin with the newest. */
   #sealed: readonly Sealed[] = [];
@@ -75,6 +77,7 @@ export class UpkeepThread {
   ) {
     this.#env = env;
     this.#options = options;
+    this.#lockId = env.disk.fileId?.(lockPath(options.folder));
     this.runs = openRuns((number) => this.#send({ kind: "remove", number }));
   }
 
@@ -223,6 +226,7 @@ export class UpkeepThread {
       this.#thread.post({
         kind: "begin",
         folder,
+        lockId: this.#lockId,
         manifest: this.runs.manifest,
         options,
       } satisfies UpkeepOrder);

@@ -23,6 +23,7 @@ import { RunSource } from "../run/run-source.ts";
 import { type BuiltFile, RunWriter, type RunWriterOptions } from "../run/run-writer.ts";
 import { Table } from "../run/table.ts";
 import { defaultLayout } from "../run/table-layout.ts";
+import { checkedEnv, checkOwnFolder } from "./checked-env.ts";
 import {
   type CompactedRange,
   type Compaction,
@@ -80,6 +81,7 @@ export class Upkeep implements WorkerService {
   readonly #env: WorkerEnv;
   readonly #send: (report: UpkeepReport) => void;
   #folder = "";
+  #lockId: string | undefined;
   #options: UpkeepOptions = { tableBytesMax: 0, runsMax: 0, layout: defaultLayout };
   #manifest: Manifest | undefined;
   #nextNumber = 0;
@@ -105,7 +107,7 @@ export class Upkeep implements WorkerService {
   readonly #work = { ...noWork };
 
   constructor(env: WorkerEnv, send: (report: UpkeepReport) => void) {
-    this.#env = env;
+    this.#env = checkedEnv(env, () => checkOwnFolder(env.disk, this.#folder, this.#lockId));
     this.#send = send;
   }
 
@@ -152,6 +154,7 @@ export class Upkeep implements WorkerService {
   #receive(order: UpkeepOrder): void {
     switch (order.kind) {
       case "begin":
+        this.#lockId = order.lockId;
         return this.#begin(order.folder, order.manifest, order.options);
       case "flush":
         this.#flushes.push(order);

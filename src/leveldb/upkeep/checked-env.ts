@@ -1,0 +1,50 @@
+import type { Disk } from "../../env/disk/disk.ts";
+import type { WorkerEnv } from "../../env/workers.ts";
+import { KvraftError } from "../../lib/error.ts";
+import { lockPath } from "../folder-names.ts";
+
+/**
+ * Throws NOT_FOUND unless the file LOCK in `folder` is still the file that the store has locked. `lockId` is the
+ * `Disk.fileId` of that file when the store was opened.
+ */
+export function checkOwnFolder(disk: Disk, folder: string, lockId: string | undefined): void {
+  if (disk.fileId?.(lockPath(folder)) === lockId) return;
+  throw new KvraftError(
+    "NOT_FOUND",
+    `Cannot write to "${folder}": the folder or its file LOCK was removed, moved or replaced while the store was open. ` +
+      "If the folder still exists, put it back and open it again",
+  );
+}
+
+/**
+ * Returns an environment that calls `check` before it opens, renames or removes a file. These calls find a file by its
+ * path. Without the check, they would damage another store that has taken over the path.
+ */
+export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
+  const { disk, tables } = env;
+  const checked =
+    <Args extends unknown[], Result>(call: (...args: Args) => Result) =>
+    (...args: Args): Result => {
+      check();
+      return call(...args);
+    };
+  return {
+    monotonicMs: () => env.monotonicMs(),
+    disk: {
+      createFolder: checked(disk.createFolder.bind(disk)),
+      open: checked(disk.open.bind(disk)),
+      rename: checked(disk.rename.bind(disk)),
+      remove: checked(disk.remove.bind(disk)),
+      lock: checked(disk.lock.bind(disk)),
+      list: disk.list.bind(disk),
+      exists: disk.exists.bind(disk),
+      read: disk.read.bind(disk),
+      syncFolder: disk.syncFolder.bind(disk),
+    },
+    tables: {
+      begin: checked(tables.begin.bind(tables)),
+      open: tables.open.bind(tables),
+      salvage: tables.salvage.bind(tables),
+    },
+  };
+}
