@@ -98,7 +98,7 @@ test("a failed disk is reported to the owner once, in its own event loop turn, a
   expect(failures).toEqual([]);
   await until(() => failures.length > 0);
   expect(failures[0]?.code).toBe("IO_ERROR");
-  expect(failures[0]?.message).toContain(`run "${folder}/`);
+  expect(failures[0]?.message).toContain(`Cannot write to "${folder}": the folder`);
   expect(store.failure).toBe(failures[0]!);
   for (const use of [
     () => store.flushSealed(),

@@ -4,13 +4,13 @@ import { KvraftError } from "../../lib/error.ts";
 import { lockPath } from "../folder-names.ts";
 
 /**
- * Throws NOT_FOUND unless the file LOCK in `folder` is still the file that the store has locked. `lockId` is the
+ * Throws IO_ERROR unless the file LOCK in `folder` is still the file that the store has locked. `lockId` is the
  * `Disk.fileId` of that file when the store was opened.
  */
 export function checkOwnFolder(disk: Disk, folder: string, lockId: string | undefined): void {
   if (disk.fileId?.(lockPath(folder)) === lockId) return;
   throw new KvraftError(
-    "NOT_FOUND",
+    "IO_ERROR",
     `Cannot write to "${folder}": the folder or its file LOCK was removed, moved or replaced while the store was open. ` +
       "If the folder still exists, put it back and open it again",
   );
