@@ -109,7 +109,7 @@ test("a batch that is too large changes nothing, and a write without an answer h
 test("open fails while the cluster is down, and close waits for running calls", async () => {
   const world = new World(3);
   const db = new KvraftClusterLevel(url, { env: world, timeoutMs: 1000 });
-  await expect(world.wait(db.open())).rejects.toMatchObject({
+  expect(await world.rejectionOf(db.open())).toMatchObject({
     code: "LEVEL_DATABASE_NOT_OPEN",
     cause: { code: "LEVEL_CONNECTION_LOST" },
   });

@@ -12,7 +12,7 @@ test("a cluster forgets old revisions by itself, and says which one is the oldes
   for (let count = 0; count < 200; count++) revisions.push(await world.wait(client.put("a", `${count}`)));
   const [first, last] = [revisions[0]!, revisions.at(-1)!];
   await world.run(1000);
-  await expect(world.wait(client.getRecord("a", { revision: first }))).rejects.toMatchObject({
+  expect(await world.rejectionOf(client.getRecord("a", { revision: first }))).toMatchObject({
     code: "ErrCompacted",
     oldestRevision: last - 20,
   });

@@ -320,6 +320,15 @@ export class World {
     return promise;
   }
 
+  /**
+   * Lets time pass until the promise rejects, and returns the reason. Use it instead of `expect(...).rejects`, which can
+   * stall Bun's event loop while it waits for `setImmediate` (oven-sh/bun#39268).
+   */
+  rejectionOf(promise: Promise<unknown>): Promise<unknown> {
+    const resolved = () => Promise.reject(new Error("the promise has resolved, and should have rejected"));
+    return this.wait(promise.then(resolved, (reason: unknown) => reason));
+  }
+
   async stop(): Promise<void> {
     for (const machine of this.machines) await machine.stop();
   }

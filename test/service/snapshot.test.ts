@@ -258,7 +258,9 @@ test("a backup that is given up frees its place at once, also when the connectio
   };
   await world.wait(Promise.all(lost.map((end) => end.call(method.openSnapshot, open, 5000))));
   const late = world.client(500);
-  await expect(world.wait(late.snapshot({ from }))).rejects.toThrow("Too many requests wait already");
+  expect(String(await world.rejectionOf(late.snapshot({ from })))).toContain(
+    "Too many requests wait already",
+  );
   for (const end of lost) end.disconnect("cut by the test");
   await world.run(snapshotLostMsMax + 1500);
   expect((await world.wait(late.snapshot({ from }))).revision).toBeGreaterThan(0);
