@@ -74,7 +74,9 @@ test.skipIf(!canName)(
       cluster.logOf(0).split("→leader").length + cluster.logOf(1).split("→leader").length;
     const before = elections();
 
-    expect(await slowestPutMs(patient, 2000)).toBeLessThan(2500);
+    const slowestMs = await slowestPutMs(patient, 2000);
+    process.stdout.write(`a lookup hung: the slowest put took ${slowestMs.toFixed(0)} ms\n`);
+    expect(slowestMs).toBeLessThan(2500);
     expect(elections()).toBe(before);
 
     const [first, second, third] = cluster.ports;

@@ -12,12 +12,12 @@ export function checkOwnFolder(disk: Disk, folder: string, lockId: string | unde
   throw new KvraftError(
     "IO_ERROR",
     `Cannot write to "${folder}": the folder or its file LOCK was removed, moved or replaced while the store was open. ` +
-      "If the folder still exists, put it back and open it again",
+      "If the folder was moved, put it back. Then start the server or open the store again",
   );
 }
 
 /**
- * Returns an environment that calls `check` before it opens, renames or removes a file. These calls find a file by its
+ * Returns an environment that calls `check` before each call that can change a file. These calls find a file by its
  * path. Without the check, they would damage another store that has taken over the path.
  */
 export function checkedEnv(env: WorkerEnv, check: () => void): WorkerEnv {
