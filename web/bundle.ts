@@ -1,20 +1,30 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/**
- * Returns the four files of the console. `version` is a hash of the three files that the page loads, and is part of their
- * addresses. This function is a macro: Bun runs it during the build, and puts the result into the binary.
- */
-export function bundleConsole(): Record<"page" | "script" | "style" | "icon" | "version", string> {
-  const read = (name: string) => readFileSync(join(import.meta.dir, name), "utf8");
-  // A macro cannot call Bun.build, so a second process bundles the script.
+const read = (name: string) => readFileSync(join(import.meta.dir, name), "utf8");
+
+/** A macro cannot call Bun.build, so a second process bundles the script. */
+function bundleScript(): string {
   const build = Bun.spawnSync([process.execPath, "build", "--production", "main.tsx"], {
     cwd: import.meta.dir,
     env: { NODE_ENV: "production" },
   });
   if (!build.success) throw new Error(`Cannot bundle the console: ${build.stderr}`);
-  const script = `${build.stdout}/* Contains Preact.\n${read("../node_modules/preact/LICENSE")}*/\n`;
-  const loaded = { script, style: read("style.css"), icon: read("icon.svg") };
-  const version = Bun.hash(JSON.stringify(loaded)).toString(16);
-  return { page: read("index.html").replaceAll("VERSION", version), version, ...loaded };
+  return `${build.stdout}/* Contains Preact.\n${read("../node_modules/preact/LICENSE")}*/\n`;
+}
+
+/**
+ * Returns the two files of the console. The page contains the style and the icon. `version` is a hash of the script, and is
+ * part of the script's address. `styleHash` allows the style in a Content-Security-Policy.
+ * This function is a macro: Bun runs it during the build, and puts the result into the binary.
+ */
+export function bundleConsole(): Record<"page" | "script" | "version" | "styleHash", string> {
+  const script = bundleScript();
+  const style = read("style.css");
+  const version = Bun.hash(script).toString(16);
+  const page = read("index.html")
+    .replace("VERSION", version)
+    .replace("ICON", `data:image/svg+xml;base64,${btoa(read("icon.svg"))}`)
+    .replace("/* STYLE */", () => style);
+  return { page, script, version, styleHash: `sha256-${Bun.SHA256.hash(style, "base64")}` };
 }

@@ -7,6 +7,7 @@ import { useCluster } from "./cluster/use-cluster.ts";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
 import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
+import { appendWhenReady } from "./parts/first-paint.ts";
 import { Badge, type Parent, Problem } from "./parts/layout.tsx";
 import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
 import { useLoad } from "./parts/use-load.ts";
@@ -152,4 +153,6 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
 
 applyTheme();
 addEventListener("keydown", runShortcut);
-render(<Console />, root);
+const content = document.createElement("div");
+appendWhenReady(root, content);
+render(<Console />, content);

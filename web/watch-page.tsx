@@ -2,6 +2,7 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { keyIn, previewOf } from "./byte-text.ts";
 import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
 import { Button, PrefixSearch } from "./parts/controls.tsx";
+import { useWaitingForData } from "./parts/first-paint.ts";
 import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { linkTo } from "./parts/route.ts";
 import { count } from "./quantities.ts";
@@ -47,6 +48,7 @@ function Changes({ prefix }: { prefix: string }) {
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
+  useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
     if (isPaused) return undefined;
     const events = (all: KeyEvent[]) => {

@@ -1,5 +1,6 @@
 import { useRef } from "preact/hooks";
 import { read } from "../api.ts";
+import { useHasAppeared } from "../parts/first-paint.ts";
 import { type Loaded, useLoad } from "../parts/use-load.ts";
 import { chartSpanMs } from "./chart-paths.ts";
 import { leaderOf, type Status } from "./health.ts";
@@ -12,26 +13,27 @@ let clockOffsetMs = 0;
 /** Returns the cluster's wall clock. Keys expire by this clock, and the browser's clock may differ from it. */
 export const clusterNowMs = () => Date.now() + clockOffsetMs;
 
-export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] }>;
+export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] } | undefined>;
 
-/** Asks for the status each second, on all pages, and keeps the points of the last minute. */
-export function useCluster(showsCharts: boolean): Cluster {
-  const needsFigures = useRef(showsCharts);
+/**
+ * Asks for the status each second, on all pages, and keeps the points of the last minute. Other pages than that of the
+ * cluster get their own data first, because the status waits for the slowest member.
+ */
+export function useCluster(isClusterPage: boolean): Cluster {
+  const isWanted = useHasAppeared() || isClusterPage;
   const samples = useRef<Sample[]>([]);
   const load = async () => {
+    if (!isWanted) return undefined;
     const atMs = performance.now();
     const askedMs = Date.now();
-    // A page without charts leaves out the figures the first time, so that its own data arrives sooner.
-    const asked = [read<Status>("status"), needsFigures.current && read<Figures>("figures")] as const;
-    needsFigures.current = true;
-    const [status, figures] = await Promise.all(asked);
+    const [status, figures] = await Promise.all([read<Status>("status"), read<Figures>("figures")]);
     const { wallTimeMs } = leaderOf(status) ?? {};
     if (wallTimeMs) clockOffsetMs = wallTimeMs - askedMs;
     const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
     // A reload comes out of turn. Its short interval would give a false peak.
-    if (figures && kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
+    if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });
     samples.current = kept;
     return { status, points: kept.slice(1).map((sample, at) => pointBetween(kept[at]!, sample)) };
   };
-  return useLoad(load, [], everyMs);
+  return useLoad(load, [isWanted], everyMs);
 }

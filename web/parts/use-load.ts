@@ -1,4 +1,5 @@
 import { useLayoutEffect, useState } from "preact/hooks";
+import { useWaitingForData } from "./first-paint.ts";
 
 export interface Loaded<Data> {
   /** The last answer. It stays while a new one is loading, and after an error. */
@@ -18,7 +19,8 @@ export function useLoad<Data>(
   inputs: readonly unknown[],
   everyMs?: number,
 ): Loaded<Data> {
-  const [loaded, setLoaded] = useState<Loaded<Data>>({});
+  const [loaded, setLoaded] = useState<Loaded<Data>>();
+  useWaitingForData(loaded === undefined);
   useLayoutEffect(() => {
     let newest = 0;
     let timer: number | undefined;
@@ -30,7 +32,7 @@ export function useLoad<Data>(
       const own = ++newest;
       const show = (result: Loaded<Data>) => {
         if (own !== newest) return;
-        setLoaded(({ data }) => ({ data, ...result }));
+        setLoaded((earlier) => ({ data: earlier?.data, ...result }));
         repeat();
       };
       load().then(
@@ -46,5 +48,5 @@ export function useLoad<Data>(
       removeEventListener("reload", run);
     };
   }, inputs);
-  return loaded;
+  return loaded ?? {};
 }

@@ -1,15 +1,17 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
 import type { RequestHead } from "../wire/request-head.ts";
 
+const { page, script, version, styleHash } = bundleConsole();
+
 /**
  * The web console's Content-Security-Policy. The page may contact only this server. Inline scripts, assigning strings as
- * HTML, and embedding the page in a frame are forbidden.
+ * HTML, and embedding the page in a frame are forbidden. Only the page's own style is allowed, by its hash.
  */
 const policy = [
   "default-src 'none'",
   "script-src 'self'",
-  "style-src 'self'",
-  "img-src 'self'",
+  `style-src '${styleHash}'`,
+  "img-src data:",
   "connect-src 'self'",
   "base-uri 'none'",
   "form-action 'none'",
@@ -18,12 +20,9 @@ const policy = [
   "trusted-types 'none'",
 ].join("; ");
 
-const { page, script, style, icon, version } = bundleConsole();
 const files = new Map([
   ["/", { body: page, type: "text/html" }],
   ["/console/script.js", { body: script, type: "text/javascript" }],
-  ["/console/style.css", { body: style, type: "text/css" }],
-  ["/console/icon.svg", { body: icon, type: "image/svg+xml" }],
 ]);
 
 /**

@@ -27,6 +27,12 @@ const click = (name: string) => page.getByRole("button", { name, exact: true }).
 const see = (text: string | RegExp, within = "body") =>
   page.locator(within).filter({ hasText: text }).first().waitFor();
 
+async function tabWithStoppedClock(): Promise<Page> {
+  const tab = await browser.newPage();
+  await tab.clock.pauseAt(Date.now() + 60_000);
+  return tab;
+}
+
 async function openKey(key: string): Promise<void> {
   await page.goto(`${url}#keys?key=${encodeURIComponent(key)}`);
   await see(key, "section:has(pre) h2");
@@ -206,6 +212,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(await page.locator("main img").count()).toBe(0);
     const failureOf = (code: string) => page.evaluate(code).then(() => "", String);
     expect(await failureOf(`document.createElement("p").innerHTML = "<b>"`)).toContain("TrustedHTML");
+    await expect(page.addStyleTag({ content: "p { color: red }" })).rejects.toThrow("style-src");
     expect((await fetch(url)).headers.get("Content-Security-Policy")).toMatch(
       /^default-src 'none'; script-src 'self';.*frame-ancestors 'none'/,
     );
@@ -219,15 +226,33 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
       expect(await cachingOf(path), path).toBe("no-store");
   });
 
-  test("a link to a key asks for all its data without waiting for an answer", async () => {
-    await using tab = await browser.newPage();
+  test("a link to a key asks for all its data at once, and a silent server does not leave the page empty", async () => {
+    await using tab = await tabWithStoppedClock();
     const asked: string[] = [];
     await tab.route("**/v1/**", (route) => void asked.push(new URL(route.request().url()).pathname));
     await tab.goto(`${url}#keys?key=config/flags/dark-mode`);
-    await until("six requests", () => asked.length >= 6);
+    await until("five requests", () => asked.length >= 5);
     const key = Buffer.from("config/flags/dark-mode").toString("hex");
     const lists = ["/v1/kv", "/v1/kv", "/v1/kv"];
-    expect(asked.sort()).toEqual([`/v1/history/${key}`, ...lists, `/v1/kv/${key}`, "/v1/status"]);
+    expect(asked.splice(0).sort()).toEqual([`/v1/history/${key}`, ...lists, `/v1/kv/${key}`]);
+    expect(await tab.locator("header").count()).toBe(0);
+    await tab.clock.runFor(300);
+    expect(await tab.textContent("header")).toContain("Connecting");
+    await tab.clock.runFor(100);
+    await until("the request for the status", () => asked.includes("/v1/status"));
+  });
+
+  test("each page appears with its data, and does not wait for a timer", async () => {
+    await using tab = await tabWithStoppedClock();
+    await tab.addInitScript(`window.firstContent = new Promise((done) => new MutationObserver(() => {
+      if (document.querySelector("main")) done(document.body.cloneNode(true));
+    }).observe(document, { childList: true, subtree: true }))`);
+    for (const [hash, selector] of Object.values(consolePages)) {
+      await tab.goto("about:blank");
+      await tab.goto(url + hash);
+      const hasData = `firstContent.then((body) => body.querySelector("${selector}") !== null)`;
+      expect(await tab.evaluate<boolean>(hasData), hash).toBe(true);
+    }
   });
 
   test("a page of another origin cannot write", async () => {
