@@ -235,4 +235,17 @@ describe("after the first round", () => {
     const pauses = [11, 12, 13, 14, 15].map((port) => fail(endless, naming(port)));
     expect(pauses.map((ms) => ms > 0)).toEqual([false, false, false, true, true]);
   });
+
+  test("servers that always name another address cannot fill the client with connections, or shorten its pause", () => {
+    const open = new Set<number>();
+    const one = new LeaderSearch(ends, 400, ({ port }) => {
+      open.add(port);
+      return Object.assign(endAt(port), { close: async () => void open.delete(port) });
+    });
+    const pauses = Array.from({ length: 500 }, (_, at) => fail(one, naming(100 + at)));
+    expect(one.current.address.port).toBe(599);
+    expect([open.size, one.ends.length]).toEqual([16, 19]);
+    expect(open).toContain(598);
+    expect(pauses.at(-1)).toBe(16);
+  });
 });

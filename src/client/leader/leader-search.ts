@@ -31,6 +31,8 @@ const detourAnswersPerDial = 64;
  * such refusals in a row, the client tries another server.
  */
 const selfNamedMax = 5;
+/** The most servers that the client remembers besides the members and the configured servers. */
+const strangersMax = 16;
 
 export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "code"> & {
   readonly text?: string;
@@ -207,6 +209,7 @@ export class LeaderSearch {
       if (this.#isCredible(end, leader)) {
         this.#at = this.#placeOf(leader);
         this.#leaderNamedBy = end;
+        this.#forgetOldStrangers();
       } else if (code === "Unreachable" && namedBy?.isReady === true && this.#ends.includes(namedBy)) {
         this.#detour = { via: namedBy, leader: end };
         this.#at = this.#ends.indexOf(namedBy);
@@ -236,6 +239,19 @@ export class LeaderSearch {
     if (this.#namedLeaders.has(leader) || this.#namedLeaders.size >= this.#memberCount) return false;
     this.#namedLeaders.add(leader);
     return true;
+  }
+
+  /** Each redirect can name a new address. Without a limit, a faulty server could use up the client's descriptors. */
+  #forgetOldStrangers(): void {
+    const { current } = this;
+    const strangers = this.#ends.slice(this.#memberCount).filter((end) => !this.#configured.includes(end));
+    const old = strangers.slice(0, -strangersMax).filter((end) => end !== current);
+    this.#ends = this.#ends.filter((end) => !old.includes(end));
+    this.#at = this.#ends.indexOf(current);
+    for (const end of old) {
+      this.#failureByEnd.delete(end);
+      void end.close();
+    }
   }
 
   /**
