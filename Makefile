@@ -33,7 +33,8 @@ $(STAMP): package.json package-lock.json
 
 # Keeps class and function names (--minify alone would not), and reads no .env and no bunfig.toml of the folder it runs in.
 # The second line shortens the start-up: the binary parses nothing, and loads only the code of its command.
-COMPILE = $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --format=esm \
+# Source maps have a hash in their name, so those of earlier builds would pile up.
+COMPILE = rm -f $(@D)/*.js.map; $(BUN) build --compile --minify-whitespace --minify-syntax --sourcemap --format=esm \
 	  --bytecode --splitting \
 	  --no-compile-autoload-dotenv --no-compile-autoload-bunfig \
 	  --define process.env.NODE_ENV='"production"' --define KVRAFT_VERSION='"$(VERSION)"' \

@@ -350,7 +350,7 @@ export class KVServer {
         const joined = this.#folder.joined(clusterId);
         this.#log(
           "info",
-          `this server is a learner of cluster ${clusterId} now; make it a voter with "member add"`,
+          `this server is a learner of cluster ${clusterId} now; make it a voter with "member add" or "member replace"`,
         );
         this.#startNode(joined);
       })
