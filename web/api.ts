@@ -1,5 +1,6 @@
 /** Calls the JSON API. The token travels in a header and never in a cookie, so another site cannot make the browser send it. */
 import { hexOf, unescaped } from "./byte-text.ts";
+import { tabItems } from "./parts/storage.ts";
 
 export class ApiError extends Error {
   /** The HTTP status; 0 when no answer came. */
@@ -25,12 +26,12 @@ interface Options extends Pick<RequestInit, "body" | "signal"> {
 const answerMsMax = 15_000;
 const tokenItem = "kvraft-token";
 
-export const hasToken = () => sessionStorage.getItem(tokenItem) !== null;
+export const hasToken = () => tabItems.getItem(tokenItem) !== null;
 
 /** Keeps the token until the tab closes, or forgets it. Fires the event `login` on the window. */
 export function setToken(token: string | undefined): void {
-  if (token === undefined) sessionStorage.removeItem(tokenItem);
-  else sessionStorage.setItem(tokenItem, token);
+  if (token === undefined) tabItems.removeItem(tokenItem);
+  else tabItems.setItem(tokenItem, token);
   dispatchEvent(new Event("login"));
 }
 
@@ -46,7 +47,7 @@ export const hexKey = (key: string) => hexOf(unescaped(key));
 
 /** Sends a request to a path below /v1. Throws an ApiError unless the server answers with success. */
 export async function request(method: string, path: string, options: Options = {}): Promise<Response> {
-  const token = sessionStorage.getItem(tokenItem);
+  const token = tabItems.getItem(tokenItem);
   const response = await fetch(`v1/${path}${queryText(options.query ?? {})}`, {
     method,
     signal: AbortSignal.timeout(answerMsMax),
@@ -62,8 +63,7 @@ export async function request(method: string, path: string, options: Options = {
     throw new ApiError(0, `The server does not answer.${outcome}`);
   });
   if (response.ok) return response;
-  if (response.status === 401 && token !== null && token === sessionStorage.getItem(tokenItem))
-    setToken(undefined);
+  if (response.status === 401 && token !== null && token === tabItems.getItem(tokenItem)) setToken(undefined);
   const answer = await response.json().catch(() => undefined);
   throw new ApiError(
     response.status,
@@ -71,8 +71,15 @@ export async function request(method: string, path: string, options: Options = {
   );
 }
 
+/** Replaces the browser's own words for a body that cannot be read. */
+export function unreadable(error: unknown): never {
+  const problem =
+    error instanceof SyntaxError ? "is not from kvraft. A proxy may be in the way" : "broke off";
+  throw new ApiError(0, `The server's answer ${problem}.`);
+}
+
 export async function read<Answer>(path: string, query: Query = {}): Promise<Answer> {
-  return (await request("GET", path, { query })).json();
+  return (await request("GET", path, { query })).json().catch(unreadable);
 }
 
 export function sendJson(method: string, path: string, body: object): Promise<Response> {

@@ -17,6 +17,8 @@ interface Listener {
 }
 
 const reconnectMs = 1_000;
+/** The server sends an event at least each 15 seconds. After this time without one, the connection counts as lost. */
+const silenceMsMax = 35_000;
 
 /**
  * Reports the changes below a prefix until `signal` aborts. When a stream ends, a new one continues it.
@@ -30,23 +32,42 @@ export async function watchPrefix(
 ): Promise<void> {
   const query = { encoding: "hex", prefix: hexKey(prefix) };
   while (!signal.aborted) {
+    const silence = new AbortController();
+    let timer: number | undefined;
+    const heard = () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => silence.abort(), silenceMsMax);
+    };
+    heard();
     try {
       const headers = position.lastId === undefined ? {} : { "Last-Event-ID": position.lastId };
-      const response = await request("GET", "watch", { query, headers, signal });
+      const response = await request("GET", "watch", {
+        query,
+        headers,
+        signal: AbortSignal.any([signal, silence.signal]),
+      });
       listener.connected(true);
-      await readEvents(response, position, listener);
+      await readEvents(response, position, listener, heard);
     } catch (error) {
       if (error instanceof ApiError && error.status >= 400 && error.status < 500) throw error;
+    } finally {
+      clearTimeout(timer);
     }
     listener.connected(false);
     await new Promise((resolve) => setTimeout(resolve, reconnectMs));
   }
 }
 
-async function readEvents(response: Response, position: Position, listener: Listener): Promise<void> {
+async function readEvents(
+  response: Response,
+  position: Position,
+  listener: Listener,
+  heard: () => void,
+): Promise<void> {
   const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
   let rest = "";
   for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+    heard();
     const blocks = (rest + chunk.value).split("\n\n");
     rest = blocks.pop()!;
     const messages = blocks.map((block) =>

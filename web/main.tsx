@@ -1,13 +1,13 @@
 import { render } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { hasToken, read, sendJson, setToken } from "./api.ts";
+import { hasToken, read, sendJson, setToken, unreadable } from "./api.ts";
 import { ClusterPage } from "./cluster/cluster-page.tsx";
 import { healthOf } from "./cluster/health.ts";
 import { useCluster } from "./cluster/use-cluster.ts";
 import { KeysPage } from "./keys/keys-page.tsx";
 import { LocksPage } from "./locks-page.tsx";
 import { Button, Field, Form, MayWrite, type Submit } from "./parts/controls.tsx";
-import { appendWhenReady } from "./parts/first-paint.ts";
+import { showWhenReady } from "./parts/first-paint.ts";
 import { Badge, type Parent, Problem } from "./parts/layout.tsx";
 import { linkTo, useRoute, useWindowEvent } from "./parts/route.ts";
 import { useLoad } from "./parts/use-load.ts";
@@ -49,6 +49,7 @@ function Session() {
     <>
       <Header />
       <main>
+        {!access && <h1>Connecting</h1>}
         <Problem error={error} />
         {access && <Login />}
       </main>
@@ -83,7 +84,7 @@ function Login() {
   useEffect(() => document.querySelector("input")?.focus(), []);
   const logIn: Submit = async (field) => {
     const response = await sendJson("POST", "login", { user: field("user"), password: field("password") });
-    setToken((await response.json()).token);
+    setToken((await response.json().catch(unreadable)).token);
   };
   return (
     <div class="card login">
@@ -106,6 +107,9 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
   const health = healthOf(cluster.data?.status, cluster.error);
   useEffect(() => {
     document.title = `${shown} · ${health.text} · kvraft`;
+    return () => {
+      document.title = "kvraft";
+    };
   }, [shown, health.text]);
   const prefix = query.get("prefix") ?? "";
   return (
@@ -154,5 +158,5 @@ function Pages({ usersOn, user, writesAllowed }: Access) {
 applyTheme();
 addEventListener("keydown", runShortcut);
 const content = document.createElement("div");
-appendWhenReady(root, content);
+showWhenReady(root, content);
 render(<Console />, content);

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { Button, Dialog } from "./parts/controls.tsx";
+import { browserItems } from "./parts/storage.ts";
 
 const offItem = "kvraft-shortcuts-off";
 
@@ -18,7 +19,7 @@ export function runShortcut(event: KeyboardEvent): void {
     return;
   }
   const control = document.querySelector<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
-  if (control === null || localStorage.getItem(offItem)) return;
+  if (control === null || browserItems.getItem(offItem)) return;
   event.preventDefault();
   control.focus();
   control.click();
@@ -68,8 +69,8 @@ export function ShortcutHelp() {
             <label class="check">
               <input
                 type="checkbox"
-                defaultChecked={!localStorage.getItem(offItem)}
-                onChange={(event) => localStorage.setItem(offItem, event.currentTarget.checked ? "" : "1")}
+                defaultChecked={!browserItems.getItem(offItem)}
+                onChange={(event) => browserItems.setItem(offItem, event.currentTarget.checked ? "" : "1")}
               />
               Use shortcuts
             </label>

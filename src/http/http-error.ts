@@ -33,6 +33,13 @@ export function badRequest(problem: string): HttpError {
   return new HttpError(400, "BadRequest", `Cannot read the request: ${problem}`);
 }
 
+export function wrongMethod(method: string, path: string, allowed: readonly string[]): HttpError {
+  const list = allowed.join(", ");
+  const error = new HttpError(405, "NoMethod", `Cannot ${method} ${quoted(path)}: wanted one of ${list}`);
+  error.headers["Allow"] = list;
+  return error;
+}
+
 export function busy(problem: string): HttpError {
   return new HttpError(503, "ErrBusy", `Cannot answer now: ${problem}; try again later`, "not-done");
 }

@@ -64,7 +64,7 @@ export class HttpServer {
   async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
     const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
     const access = { usersOn: host.gateway.usersAreOn, writesAllowed: admission.allowsWrites };
-    const file = head.method === "GET" || head.method === "HEAD" ? consoleFile(head, access) : undefined;
+    const file = consoleFile(head, access);
     if (file !== undefined) return { status: 200, ...file };
     const { route, ofPath } = findRoute(head);
     const login = await admission.admit(head, exchange, route.isPublic === true);

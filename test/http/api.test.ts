@@ -220,6 +220,7 @@ test.each([
   ["GET /v2", 404, "/openapi.json"],
   ["GET /readyz/none", 404, "leader"],
   ["POST /v1/kv/a", 405, "GET, HEAD, PUT, DELETE"],
+  ["POST /", 405, "GET, HEAD"],
   ["GET /v1/kv/a?revision=99999", 409, "99999"],
 ])("%s gets %d", async (line, wanted, text) => {
   const { status, json } = await world.ask(line);

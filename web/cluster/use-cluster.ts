@@ -3,15 +3,11 @@ import { read } from "../api.ts";
 import { useHasAppeared } from "../parts/first-paint.ts";
 import { type Loaded, useLoad } from "../parts/use-load.ts";
 import { chartSpanMs } from "./chart-paths.ts";
-import { leaderOf, type Status } from "./health.ts";
+import { readStatus } from "./clock.ts";
+import type { Status } from "./health.ts";
 import { type Figures, type Point, pointBetween, type Sample } from "./rates.ts";
 
 const everyMs = 1_000;
-
-let clockOffsetMs = 0;
-
-/** Returns the cluster's wall clock. Keys expire by this clock, and the browser's clock may differ from it. */
-export const clusterNowMs = () => Date.now() + clockOffsetMs;
 
 export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] } | undefined>;
 
@@ -25,10 +21,7 @@ export function useCluster(isClusterPage: boolean): Cluster {
   const load = async () => {
     if (!isWanted) return undefined;
     const atMs = performance.now();
-    const askedMs = Date.now();
-    const [status, figures] = await Promise.all([read<Status>("status"), read<Figures>("figures")]);
-    const { wallTimeMs } = leaderOf(status) ?? {};
-    if (wallTimeMs) clockOffsetMs = wallTimeMs - askedMs;
+    const [status, figures] = await Promise.all([readStatus(), read<Figures>("figures")]);
     const kept = samples.current.filter((sample) => sample.atMs >= atMs - chartSpanMs - everyMs);
     // A reload comes out of turn. Its short interval would give a false peak.
     if (kept.every((sample) => sample.atMs < atMs - everyMs / 2)) kept.push({ atMs, figures });

@@ -1,7 +1,7 @@
 /** Reads and changes one key. Each change names the version that the user has seen, so it never overwrites an unseen one. */
-import { ApiError, hasStatus, hexKey, type Query, request } from "../api.ts";
+import { ApiError, hasStatus, hexKey, type Query, request, unreadable } from "../api.ts";
 import type { Bytes } from "../byte-text.ts";
-import { clusterNowMs } from "../cluster/use-cluster.ts";
+import { msUntil, readStatus } from "../cluster/clock.ts";
 
 export interface Version {
   readonly value: Bytes;
@@ -18,7 +18,7 @@ export async function getKey(key: string, revision?: number): Promise<Version | 
     const response = await request("GET", `kv/${hexKey(key)}`, { query: { encoding: "hex", revision } });
     const header = (name: string) => response.headers.get(`Kvraft-${name}`) ?? undefined;
     return {
-      value: new Uint8Array(await response.arrayBuffer()),
+      value: new Uint8Array(await response.arrayBuffer().catch(unreadable)),
       created: Number(header("Created")),
       modified: Number(header("Modified")),
       count: Number(header("Count")),
@@ -53,14 +53,20 @@ export function deleteKey(key: string, seen: Version): Promise<void> {
   return change("DELETE", key, seen, null, {});
 }
 
+async function restMsOf(expires: string): Promise<number> {
+  if (msUntil(expires) === undefined) await readStatus();
+  const restMs = msUntil(expires);
+  if (restMs === undefined) throw new Error("The cluster has no leader. Nothing was written.");
+  if (restMs > 0) return restMs;
+  throw new Error(
+    "The key's time to live is over. Restore a version from the history to keep the key without one.",
+  );
+}
+
 /** Brings back a key from the history, with its lease and the rest of its time to live. */
 export async function undoDeletion(key: string, deletedAt: number): Promise<void> {
   const old = await getKey(key, deletedAt - 1);
   if (old === null) throw new Error("The history has no value from before the deletion.");
-  const restMs = old.expires === undefined ? undefined : Math.ceil(Date.parse(old.expires) - clusterNowMs());
-  if (restMs !== undefined && restMs <= 0)
-    throw new Error(
-      "The key's time to live is over. Restore a version from the history to keep the key without one.",
-    );
+  const restMs = old.expires === undefined ? undefined : await restMsOf(old.expires);
   await change("PUT", key, null, old.value, { ttl: restMs && `${restMs}ms`, lease: old.lease });
 }

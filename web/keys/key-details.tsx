@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { hexKey, read } from "../api.ts";
 import { type Bytes, bytesIn, previewOf } from "../byte-text.ts";
-import { clusterNowMs } from "../cluster/use-cluster.ts";
+import { msUntil } from "../cluster/clock.ts";
 import { Button, Dialog, useAction } from "../parts/controls.tsx";
 import { Badge, Card, emptyKey, Facts, Problem, Table } from "../parts/layout.tsx";
 import { useLoad } from "../parts/use-load.ts";
@@ -83,11 +83,14 @@ export function KeyDetails({ name }: { name: string }) {
   );
 }
 
+function expiryText(expires: string): string {
+  const restMs = msUntil(expires);
+  if (restMs === undefined) return `${expires.slice(0, 19).replace("T", " ")} UTC`;
+  return restMs > 0 ? `in ${duration(restMs)}` : "has expired";
+}
+
 function factsOf({ created, modified, count: writes, lease, expires }: Version) {
-  const restMs = expires === undefined ? 0 : Date.parse(expires) - clusterNowMs();
-  const lifetime = expires && (
-    <time title={expires}>{restMs > 0 ? `in ${duration(restMs)}` : "has expired"}</time>
-  );
+  const lifetime = expires && <time title={expires}>{expiryText(expires)}</time>;
   return {
     Modified: `revision ${modified}`,
     Created: `revision ${created}`,

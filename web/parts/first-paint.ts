@@ -12,9 +12,12 @@ const paintMs = 100;
 const ready = Promise.withResolvers<void>();
 let waitingParts = 0;
 
-/** Adds `content` to the document when no part of it waits for data any more. */
-export function appendWhenReady(parent: Element, content: Element): void {
+/** Empties `parent`, and adds `content` when no part of it waits for data any more, or when the user presses a key. */
+export function showWhenReady(parent: Element, content: Element): void {
+  parent.replaceChildren();
   setTimeout(ready.resolve, waitMsMax);
+  // This listener runs first, so that a shortcut finds its control.
+  addEventListener("keydown", () => ready.resolve(), { capture: true, once: true });
   void ready.promise.then(() => parent.append(content));
 }
 

@@ -1,4 +1,4 @@
-import { HttpError, quoted } from "../http-error.ts";
+import { HttpError, quoted, wrongMethod } from "../http-error.ts";
 import type { RequestHead } from "../wire/request-head.ts";
 import { jsonResponse } from "../wire/response.ts";
 import { clusterRoutes } from "./cluster-routes.ts";
@@ -60,8 +60,5 @@ export function findRoute({ method, path }: RequestHead): { route: Route; ofPath
   }
   if (allowed.length === 0)
     throw new HttpError(404, "NoPath", `There is no path ${quoted(path)}; /openapi.json lists all paths`);
-  const list = allowed.join(", ");
-  const error = new HttpError(405, "NoMethod", `Cannot ${method} ${quoted(path)}: wanted one of ${list}`);
-  error.headers["Allow"] = list;
-  throw error;
+  throw wrongMethod(method, path, allowed);
 }

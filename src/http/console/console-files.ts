@@ -1,4 +1,5 @@
 import { bundleConsole } from "../../../web/bundle.ts" with { type: "macro" };
+import { wrongMethod } from "../http-error.ts";
 import type { RequestHead } from "../wire/request-head.ts";
 
 const { page, script, version, styleHash } = bundleConsole();
@@ -30,11 +31,12 @@ const files = new Map([
  * `access` is the answer that `/v1/auth` gives to everybody. The page contains it, which saves a request at the start.
  */
 export function consoleFile(
-  { path, query }: RequestHead,
+  { method, path, query }: RequestHead,
   access: { usersOn: boolean; writesAllowed: boolean },
 ): { body: string; headers: Record<string, string> } | undefined {
   const file = files.get(path);
   if (file === undefined) return undefined;
+  if (method !== "GET" && method !== "HEAD") throw wrongMethod(method, path, ["GET", "HEAD"]);
   // Let the browser cache a file only if the version in the URL (`v=`) is this server's version. During an upgrade, a load
   // balancer may serve the page from an old server and its script from a new one. The browser must not cache the new script
   // under the old URL.

@@ -255,6 +255,78 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     }
   });
 
+  test("a shortcut works before the page has appeared", async () => {
+    await using tab = await tabWithStoppedClock();
+    await tab.route("**/v1/**", () => {});
+    await tab.goto(`${url}#keys`);
+    await tab.keyboard.type("/net");
+    expect(await tab.evaluate<string>("document.activeElement.value")).toBe("net");
+  });
+
+  test("a wrong clock of the browser changes no time to live, also before the status has arrived", async () => {
+    await client.put("expiring", "1", { ttlMs: 600_000 });
+    const { expires } = (await client.getRecord("expiring"))!;
+    await using tab = await browser.newPage();
+    await tab.clock.setSystemTime(Date.now() - 3_600_000);
+    await tab.route("**/v1/status", () => {}, { times: 1 });
+    await Promise.all([tab.waitForRequest("**/v1/status"), tab.goto(`${url}#keys?key=expiring`)]);
+    expect(await tab.textContent("time")).toEndWith("UTC");
+    await client.delete("expiring");
+    // A reload of the data would also ask for the status, so the key is opened anew.
+    await tab.route("**/v1/status", () => {}, { times: 1 });
+    await Promise.all([tab.waitForRequest("**/v1/status"), tab.reload()]);
+    await tab.getByRole("button", { name: "Undo" }).click();
+    await tab.getByText("in 10 min").waitFor();
+    expect(Math.abs((await client.getRecord("expiring"))!.expires! - expires!)).toBeLessThan(30_000);
+  });
+
+  test("works in a browser that blocks the data of sites", async () => {
+    await using tab = await browser.newPage();
+    await tab.addInitScript(`for (const name of ["localStorage", "sessionStorage"])
+      Object.defineProperty(window, name, { get() { throw new DOMException("denied", "SecurityError"); } })`);
+    await tab.goto(url);
+    await tab.waitForSelector(consolePages.cluster[1]);
+    await tab.keyboard.press("t");
+    expect(await tab.evaluate<string>("document.documentElement.style.colorScheme")).toBe("dark");
+  });
+
+  test("explains the page of a proxy in place of an answer, and a script that does not arrive", async () => {
+    await using tab = await browser.newPage();
+    await tab.route("**/v1/**", (route) => route.fulfill({ body: "<h1>Sign in</h1>" }));
+    await tab.goto(url);
+    expect(await tab.textContent("[role=alert]")).toContain("is not from kvraft");
+    expect(await tab.textContent("body")).not.toContain("has not started");
+    await tab.route("**/script.js*", (route) => route.fulfill({ status: 503 }));
+    await tab.reload();
+    expect(await tab.innerText("body")).toContain("has not started");
+  });
+
+  test("a watch leaves a silent connection, and continues on a new one", async () => {
+    await using tab = await tabWithStoppedClock();
+    const lastIds: unknown[] = [];
+    tab.on(
+      "request",
+      (sent) => sent.url().includes("/v1/watch") && lastIds.push(sent.headers()["last-event-id"]),
+    );
+    await tab.goto(`${url}#watch?prefix=silent/`);
+    await tab.waitForSelector(consolePages.watch[1]);
+    await tab.clock.fastForward(30_000);
+    const revision = await client.put("silent/a", "1");
+    await until("the change", () =>
+      tab.clock
+        .runFor(150)
+        .then(() => tab.locator("td").count())
+        .then(Boolean),
+    );
+    await tab.clock.fastForward(30_000);
+    expect(await tab.textContent("[aria-label=Changes] .badge")).toBe("Live");
+    await tab.clock.fastForward(6_000);
+    await tab.waitForSelector("[aria-label=Changes] .head .badge.warn");
+    await tab.clock.runFor(1_000);
+    await tab.waitForSelector("[aria-label=Changes] .head .badge.good");
+    expect(lastIds).toEqual([undefined, `${revision}`]);
+  });
+
   test("a page of another origin cannot write", async () => {
     using site = Bun.serve({ hostname: "127.0.0.1", port: 0, fetch: () => new Response("another site") });
     const other = await browser.newPage();
@@ -334,6 +406,10 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await see("annreader", "tr");
     await expectAccessible();
     await client.auth.enable();
+    await page.route("**/v1/auth", () => {}, { times: 1 });
+    await page.reload();
+    await see("Connecting", "h1");
+    expect(await flawsOf(page)).toEqual([]);
     await page.reload();
     await see("Log in", "h1");
     expect(await flawsOf(page)).toEqual([]);
@@ -345,6 +421,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await see(/orders.*(permi|may not)/i, "[aria-label=Key]");
     expect(await page.context().cookies()).toEqual([]);
     await click("Log out ann");
+    await until("the title forgets the cluster", async () => (await page.title()) === "kvraft");
     await save({ user: "root", password });
   });
 
