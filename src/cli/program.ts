@@ -2,6 +2,7 @@ import { processArguments } from "./argument-bytes.ts";
 import { runCommandLine } from "./commands.ts";
 import { exitStatus, statusWithoutOutput } from "./exit-status.ts";
 import { processContext } from "./process-context.ts";
+import { keepTerminalModesAtExit } from "./terminal-modes.ts";
 
 /** After Ctrl-C or SIGTERM, a finished command has this many ms to flush its output. Then the process exits. */
 const lastOutputMs = 1_000;
@@ -24,6 +25,7 @@ export function runProgram(): void {
       stop(reason);
     });
 
+  keepTerminalModesAtExit();
   process.stdout.on("error", (error) => {
     // The reader has closed the pipe, as `head` does. This is not an error.
     if ("code" in error && error.code === "EPIPE") return;

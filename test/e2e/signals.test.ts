@@ -152,3 +152,23 @@ function childrenOf(pid: number): number[] {
     .map((line) => line.trim().split(/\s+/).map(Number))
     .flatMap(([child, parent]) => (parent === pid ? [child!] : []));
 }
+
+/** The flag ECHO of termios. */
+const echo = 8;
+
+test("a server that ends leaves the terminal as the shell has set it meanwhile, and a prompt turns echo on again", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const server = new Terminal(["server", cluster.servers[0]!.configPath], cluster.folder);
+  await server.see("listens on");
+  const prompt = new Terminal(["-e", cluster.endpoints, "repl"], cluster.folder, { KVRAFT_HISTFILE: "" });
+  await prompt.see("> ");
+  expect(prompt.modes & echo).toBe(0);
+  prompt.kill("SIGTERM");
+  expect((await prompt.modesAtExit()) & echo).toBe(echo);
+  const changed = server.modes ^ echo;
+  server.modes = changed;
+  server.kill("SIGTERM");
+  expect(await server.modesAtExit()).toBe(changed);
+  await server.see("stopping: SIGTERM");
+  expect([await server.ended(), await prompt.ended()]).toEqual([0, 143]);
+});

@@ -33,6 +33,21 @@ export class Terminal {
     return this.#child.pid;
   }
 
+  /** The terminal's flags for echo and line editing (`c_lflag` of termios). */
+  get modes(): number {
+    return this.#child.terminal!.localFlags;
+  }
+
+  set modes(flags: number) {
+    this.#child.terminal!.localFlags = flags;
+  }
+
+  /** Resolves with the modes that the program leaves behind. */
+  async modesAtExit(): Promise<number> {
+    await this.#child.exited;
+    return this.modes;
+  }
+
   press(keys: string): void {
     this.#child.terminal!.write(keys);
   }

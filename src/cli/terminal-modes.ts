@@ -1,0 +1,19 @@
+import { closeSync } from "node:fs";
+import { isatty } from "node:tty";
+
+/**
+ * Keeps the runtime from changing the terminal when the process ends.
+ *
+ * Bun saves the terminal's modes at the start, and writes them back at the exit. A job in the background starts while the
+ * shell edits its next line, with echo turned off. The end of that job would turn echo off for good. Bun cannot write the
+ * modes to a closed descriptor.
+ */
+export function keepTerminalModesAtExit(): void {
+  // Without a terminal on stdout, Bun restores only modes that the program has changed.
+  if (!process.stdout.isTTY) return;
+  process.on("exit", () => {
+    // A prompt is still open, so the modes must be restored.
+    if (process.stdin.isRaw) return;
+    for (const descriptor of [0, 1, 2]) if (isatty(descriptor)) closeSync(descriptor);
+  });
+}
