@@ -70,9 +70,11 @@ PREFIX ?= /usr/local
 # Builds only when there is no binary: `sudo make install` must not run npm as root. Never strip the binary: that
 # removes the program and leaves only its runtime.
 install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary and the systemd unit: PREFIX=/usr/local, DESTDIR
-	mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
+	@case "$(PREFIX)" in /*) ;; *) echo 'Cannot install kvraft: PREFIX must be an absolute path' >&2; exit 2 ;; esac
+	umask 022; mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
 	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/kvraft"
-	sed 's|/usr/local/bin|$(PREFIX)/bin|' ops/systemd/kvraft.service > "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
+	umask 022; sed 's|/usr/local/bin/kvraft|"$(PREFIX)/bin/kvraft"|' ops/systemd/kvraft.service \
+	  > "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
 	@echo "Installed $$(dist/kvraft version)"
 
 uninstall: ## Remove what `make install` has installed; configuration and data stay

@@ -48,6 +48,12 @@ main() {
     shift
   done
   [ -n "$release" ] || { echo "$usage" >&2 && exit 2; }
+  trusted_sum=$(echo "$trusted_sum" | tr 'A-F' 'a-f')
+  # systemd needs an absolute path, and gives some characters a meaning of their own.
+  case $prefix in /*) ;; *) prefix=$PWD/$prefix ;; esac
+  case $prefix in *[\"\'\\\$%\&\|]*) fail "the prefix $prefix has one of \" ' \\ \$ % & |; choose another folder" 2 ;; esac
+  # The user kvraft must be able to reach the binary.
+  umask 022
 
   work=$(mktemp -d)
   new=$prefix/bin/.kvraft.$$
@@ -70,7 +76,7 @@ main() {
   version=$("$new" version) || fail "the binary does not start on this machine (Alpine needs: apk add libstdc++)"
   tar -xzOf "$work/$archive" "${archive%.tar.gz}/ops/systemd/kvraft.service" > "$work/unit" || fail "$archive has no systemd unit"
   mkdir -p "$prefix/lib/systemd/system" || fail "$prefix/lib cannot be written; use sudo, or --prefix ~/.local"
-  sed "s|/usr/local/bin|$prefix/bin|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
+  sed "s|/usr/local/bin/kvraft|\"$prefix/bin/kvraft\"|" "$work/unit" > "$prefix/lib/systemd/system/kvraft.service"
   mv -f "$new" "$prefix/bin/kvraft"
   echo "Installed $version as $prefix/bin/kvraft"
 }

@@ -14,7 +14,7 @@ const lacks = (...programs: string[]) => programs.some((program) => Bun.which(pr
 test.skipIf(lacks("systemd-analyze"))(
   "make install gives a binary and a unit that systemd accepts",
   async () => {
-    const prefix = temporaryFolder();
+    const prefix = `${temporaryFolder()}/with space`;
     const unit = `${prefix}/lib/systemd/system/kvraft.service`;
     await $`make install PREFIX=${prefix}`.quiet();
     expect(await $`${prefix}/bin/kvraft version`.text()).toStartWith("kvraft ");

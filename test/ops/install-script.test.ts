@@ -1,5 +1,6 @@
 import { afterAll, expect, test } from "bun:test";
-import { appendFileSync, readdirSync, writeFileSync } from "node:fs";
+import { appendFileSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { $ } from "bun";
 import { cleanUp, temporaryFolder } from "../e2e/processes.ts";
 
@@ -20,11 +21,11 @@ test("install.sh replaces the binary only with a verified one that starts", asyn
   const prefix = `${temporaryFolder()}/with space`;
   const install = (...args: string[]) => $`sh ops/install.sh --prefix ${prefix} ${args}`.nothrow().quiet();
   const good = await releaseOf("echo good");
-  expect(await install("--sha256", good.sum, good.folder).text()).toBe(
+  expect(await install("--sha256", good.sum.toUpperCase(), good.folder).text()).toBe(
     `Installed good as ${prefix}/bin/kvraft\n`,
   );
   expect(await Bun.file(`${prefix}/lib/systemd/system/kvraft.service`).text()).toContain(
-    `ExecStart=${prefix}/bin/kvraft`,
+    `ExecStart="${prefix}/bin/kvraft" server`,
   );
 
   const refuses = async (reason: string, ...args: string[]) => {
@@ -44,4 +45,15 @@ test("install.sh replaces the binary only with a verified one that starts", asyn
   await refuses("has no archive", (await releaseOf("echo other", `linux-${process.arch}-other`)).folder);
   await refuses("does not start", (await releaseOf("exit 1")).folder);
   await refuses("no https address", "http://127.0.0.1:1");
+  await refuses("choose another folder", "--prefix", `${prefix}%i`, good.folder);
+});
+
+test("with a relative prefix and a strict umask, another user can still start the service", async () => {
+  const [cwd, { folder }] = [temporaryFolder(), await releaseOf("echo good")];
+  await $`sh -c ${'umask 077; sh "$0" --prefix here "$1"'} ${resolve("ops/install.sh")} ${folder}`
+    .cwd(cwd)
+    .quiet();
+  const unit = "lib/systemd/system/kvraft.service";
+  expect(await Bun.file(`${cwd}/here/${unit}`).text()).toContain(`ExecStart="${cwd}/here/bin/kvraft"`);
+  expect(["bin", unit].map((path) => statSync(`${cwd}/here/${path}`).mode & 0o777)).toEqual([0o755, 0o644]);
 });
