@@ -24,6 +24,9 @@ interface Options extends Pick<RequestInit, "body" | "signal"> {
 
 /** Longer than the server's own timeout, so that the server's explanation arrives first. */
 const answerMsMax = 15_000;
+/** The media types of the API. The login page of a proxy also has the status 200, and must not count as a success. */
+const ownTypes = /^(application\/(json|octet-stream|vnd\.sqlite3)|text\/event-stream)/;
+const notFromKvraft = "The answer is not from kvraft. A proxy may be in the way.";
 const tokenItem = "kvraft-token";
 
 export const hasToken = () => tabItems.getItem(tokenItem) !== null;
@@ -62,7 +65,8 @@ export async function request(method: string, path: string, options: Options = {
     const outcome = method === "GET" ? "" : " The change may have been made or not.";
     throw new ApiError(0, `The server does not answer.${outcome}`);
   });
-  if (response.ok) return response;
+  if (response.ok && ownTypes.test(response.headers.get("Content-Type") ?? "")) return response;
+  if (response.ok) throw new ApiError(0, notFromKvraft);
   if (response.status === 401 && token !== null && token === tabItems.getItem(tokenItem)) setToken(undefined);
   const answer = await response.json().catch(() => undefined);
   throw new ApiError(
@@ -73,9 +77,7 @@ export async function request(method: string, path: string, options: Options = {
 
 /** Replaces the browser's own words for a body that cannot be read. */
 export function unreadable(error: unknown): never {
-  const problem =
-    error instanceof SyntaxError ? "is not from kvraft. A proxy may be in the way" : "broke off";
-  throw new ApiError(0, `The server's answer ${problem}.`);
+  throw new ApiError(0, error instanceof SyntaxError ? notFromKvraft : "The server's answer broke off.");
 }
 
 export async function read<Answer>(path: string, query: Query = {}): Promise<Answer> {

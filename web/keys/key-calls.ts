@@ -54,7 +54,8 @@ export function deleteKey(key: string, seen: Version): Promise<void> {
 }
 
 async function restMsOf(expires: string): Promise<number> {
-  if (msUntil(expires) === undefined) await readStatus();
+  // The browser's clock may have been set since the last status.
+  await readStatus();
   const restMs = msUntil(expires);
   if (restMs === undefined) throw new Error("The cluster has no leader. Nothing was written.");
   if (restMs > 0) return restMs;

@@ -271,10 +271,13 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await tab.route("**/v1/status", () => {}, { times: 1 });
     await Promise.all([tab.waitForRequest("**/v1/status"), tab.goto(`${url}#keys?key=expiring`)]);
     expect(await tab.textContent("time")).toEndWith("UTC");
-    await client.delete("expiring");
-    // A reload of the data would also ask for the status, so the key is opened anew.
-    await tab.route("**/v1/status", () => {}, { times: 1 });
-    await Promise.all([tab.waitForRequest("**/v1/status"), tab.reload()]);
+    await tab.getByRole("button", { name: "Delete" }).click();
+    await tab.getByText("3 of 3 healthy").waitFor();
+    // The next status of the header hangs, and the clock is set back once more.
+    const hanging = Promise.withResolvers<void>();
+    await tab.route("**/v1/status", () => hanging.resolve(), { times: 1 });
+    await hanging.promise;
+    await tab.clock.setSystemTime(Date.now() - 7_200_000);
     await tab.getByRole("button", { name: "Undo" }).click();
     await tab.getByText("in 10 min").waitFor();
     expect(Math.abs((await client.getRecord("expiring"))!.expires! - expires!)).toBeLessThan(30_000);
@@ -292,9 +295,15 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
 
   test("explains the page of a proxy in place of an answer, and a script that does not arrive", async () => {
     await using tab = await browser.newPage();
-    await tab.route("**/v1/**", (route) => route.fulfill({ body: "<h1>Sign in</h1>" }));
-    await tab.goto(url);
-    expect(await tab.textContent("[role=alert]")).toContain("is not from kvraft");
+    await tab.goto(`${url}#keys?key=greeting`);
+    await tab.getByRole("button", { name: "Edit" }).click();
+    await tab.route("**/v1/**", (route) =>
+      route.fulfill({ contentType: "text/html", body: "<h1>Sign in</h1>" }),
+    );
+    await tab.getByRole("button", { name: "Save" }).click();
+    expect(await tab.textContent("dialog [role=alert]")).toContain("is not from kvraft");
+    await tab.reload();
+    expect(await tab.textContent("[aria-label=Key] [role=alert]")).toContain("is not from kvraft");
     expect(await tab.textContent("body")).not.toContain("has not started");
     await tab.route("**/script.js*", (route) => route.fulfill({ status: 503 }));
     await tab.reload();
