@@ -38,6 +38,8 @@ describe("completion", () => {
     ["-e a:1 --hex member re", ["remove", "replace"]],
     ["help member l", ["list"]],
     ["get -o ", ["plain", "json"]],
+    ["get --output=j", ["--output=json"]],
+    ["server --log-level d", ["debug"]],
     ["completion ", ["bash", "zsh", "fish"]],
     ["server --exit", []],
     ["-c ", []],
@@ -75,7 +77,7 @@ describe("completion", () => {
           },
         }),
       );
-      child.terminal!.write(`${setUp}\nkvraft -e a:1 snapshot ins\tscr\t\n`);
+      child.terminal!.write(`${setUp}\n~/kvraft -e a:1 --output=j\tsnapshot ins\tscr\t\n`);
       const [, line] = await until(
         "the completed line",
         () => /ran: (.*)\./.exec(shown) ?? false,
@@ -83,7 +85,7 @@ describe("completion", () => {
         () => shown,
       );
       child.terminal!.close();
-      expect(line).toBe("-e a:1 snapshot inspect script");
+      expect(line).toBe("-e a:1 --output=json snapshot inspect script");
     });
 });
 

@@ -15,7 +15,8 @@ const scripts = new Map([
   read -ra words <<< "$line"
   [[ $line == *' ' ]] && words+=('')
   COMPREPLY=()
-  while read -r word rest; do COMPREPLY+=("$word"); done < <("\${words[0]}" completion bash -- "\${words[@]:1}" 2> /dev/null)
+  while read -r word rest; do COMPREPLY+=("\${word#*=}"); done \\
+    < <("\${words[0]/#\\~/$HOME}" completion bash -- "\${words[@]:1}" 2> /dev/null)
 }
 complete -o default -F _kvraft kvraft
 `,
@@ -25,7 +26,7 @@ complete -o default -F _kvraft kvraft
     `#compdef kvraft
 _kvraft() {
   local -a found
-  found=(\${(f)"$($words[1] completion zsh -- "\${(@)words[2,CURRENT]}" 2> /dev/null)"})
+  found=(\${(f)"$(\${~words[1]} completion zsh -- "\${(@)words[2,CURRENT]}" 2> /dev/null)"})
   found=(\${found/$'\\t'/:})
   _describe kvraft found || _files
 }
@@ -37,7 +38,8 @@ if [[ $funcstack[1] == _kvraft ]]; then _kvraft; else compdef _kvraft kvraft; fi
     `function __kvraft_candidates
   set -l words (commandline -opc)
   set -l typed (commandline -ct)
-  $words[1] completion fish -- $words[2..] "$typed" 2> /dev/null | string match '*'
+  set -l program (string replace -r '^~/' "$HOME/" -- $words[1])
+  $program completion fish -- $words[2..] "$typed" 2> /dev/null | string match '*'
   or __fish_complete_path "$typed"
 end
 complete -c kvraft -f -a '(__kvraft_candidates)'
@@ -95,6 +97,9 @@ function candidates(before: readonly string[], typed: string, commands: readonly
   const flags = [...(command?.flags ?? []), ...globalFlags].filter(({ isHidden }) => !isHidden);
   const value = flagOf(before.at(-1), flags)?.value;
   if (value !== undefined) return choicesIn(value);
+  const [name, begun] = typed.split("=");
+  if (begun !== undefined)
+    return choicesIn(flagOf(name, flags)?.value ?? "").map(([choice]) => [`${name}=${choice}`, ""]);
   if (typed.startsWith("-")) return flags.map(({ name, summary }) => [`--${name}`, summary]);
   if (command !== undefined)
     return choicesIn(`${command.name} ${command.usage}`.split(" ")[words.length] ?? "");

@@ -30,10 +30,14 @@ export const serverCommand: Command = {
     {
       name: "join",
       value: "HOST:PORT",
-      summary: "become a learner of the cluster that this server belongs to; the data folder must be empty",
+      summary: "become a learner of that server's cluster; the data folder must be empty",
     },
     { name: "me", value: "N", summary: "this server's place in the list of servers, from 0" },
-    { name: "log-level", value: "LEVEL", summary: "error, warn, info (the default) or debug" },
+    {
+      name: "log-level",
+      value: "error|warn|info|debug",
+      summary: "how much to log (default: info)",
+    },
     { name: "log-format", value: "text|json", summary: "json writes one object on each line" },
     { name: "check-config", summary: "say whether the configuration can be used, and end" },
     {
