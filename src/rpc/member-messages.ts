@@ -44,7 +44,8 @@
  * fills in these fields of a member:
  *
  * - match: the leader knows that the member has the log up to this index.
- * - lag, lagBytes: how many entries and about how many bytes of log the member lacks.
+ * - lag, lagBytes: how many entries and about how many bytes of log the member lacks. For a voter, they and `match` are
+ *   missing until it has confirmed an entry to this leader.
  * - behind: the reason why a learner cannot become a voter yet.
  * - active: the leader has received a message from the member within the last election timeout.
  *

@@ -20,6 +20,17 @@ test("increments are applied once, and a stream misses none, while the leader di
   expect(stream.events.map(({ value }) => Number(value))).toEqual(sums);
 });
 
+test("a new leader does not claim that a member from which it has never heard lacks the whole log", async () => {
+  const world = await HttpWorld.start(3);
+  world.leader!.crash();
+  await world.skip(3);
+  const at = world.leader!;
+  const { members } = (await world.ask("GET /v1/members", { at })).json;
+  expect(members.map(({ lag }: { lag?: number }) => lag).sort()).toEqual([0, 0, undefined]);
+  const { body } = await world.ask("GET /metrics", { at });
+  expect(body.match(/^kvraft_peer_lag_entries.*/gm)).toEqual([expect.stringMatching(/ 0$/)]);
+});
+
 test("without a majority: 504 for a proposed write, 503 for the rest, and streams end", async () => {
   const world = await HttpWorld.start(3);
   const at = world.leader!;

@@ -89,8 +89,8 @@ function writeNetwork(out: Exposition, { replica, clientTraffic }: Node): void {
   );
   out.gauge(
     "peer_lag_entries",
-    "Entries that the member has not acknowledged. Only the leader knows them.",
-    all.map(({ labels, progress }) => [labels, progress && last.index - progress.match]),
+    "Entries that the member has not acknowledged. Only the leader knows them, after the member's first answer.",
+    all.map(({ labels, progress }) => [labels, progress?.match ? last.index - progress.match : undefined]),
   );
   out.histogram(
     "peer_round_trip_seconds",

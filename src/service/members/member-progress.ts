@@ -19,7 +19,7 @@ export interface MemberProgressOptions {
 export interface MemberProgress extends Profile {
   readonly nodeId: NodeId;
   readonly role: string;
-  /** The leader knows that the member has stored the log up to this index. */
+  /** The leader knows that the member has stored the log up to this index. Undefined until a voter confirms an entry. */
   readonly match?: number;
   /** How far the member is behind the leader's log: in entries (`lag`), and in estimated bytes (`lagBytes`). */
   readonly lag?: number;
@@ -42,7 +42,8 @@ export function progressOfMembers(options: MemberProgressOptions): MemberProgres
     const active = member.nodeId === nodeId || progress?.isHeard === true;
     const [lag, lagBytes] = [last.index - match, logBytesAfter(match)];
     const known = { ...member, match, lag, lagBytes, active };
-    if (member.role !== "learner") return known;
+    // A new leader begins with a match of 0 for each member. That fits a new learner, but a voter has had a log before.
+    if (member.role !== "learner") return match > 0 ? known : { ...member, active };
     const behind = whyNotCaughtUp({ progress, lag, lagBytes, sent: stateSentTo(member.nodeId) });
     return behind === undefined ? known : { ...known, behind };
   });
