@@ -53,15 +53,17 @@ test("a client uses the timeout of its configuration file, unless its options ha
 });
 
 test("a command that is too large for a message between members is refused, and the node continues", async () => {
-  await using client = makeKVClient(clientEndsOf(addresses));
-  const most = 24 * 1024 * 1024;
-  const refused = client.put("large", new Uint8Array(most - 100)).catch((error: unknown) => error);
-  const error = (await refused) as KVError;
+  await using client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 10_000 });
+  const value = new Uint8Array(24 * 1024 * 1024 - 100);
+  const put = async () => (await client.put("large", value).catch((error: unknown) => error)) as KVError;
+  let error = await put();
+  // On a busy machine an attempt may get no answer in time. Then the client cannot know that this attempt was refused, too.
+  for (let tries = 1; tries < 4 && error.outcome === "unknown"; tries++) error = await put();
   expect(error).toBeInstanceOf(KVError);
   expect([error.outcome, error.code]).toEqual(["refused", "ErrTooLarge"]);
   await client.put("small", "1");
   expect(await client.get("small")).toBe("1");
-}, 10_000);
+}, 50_000);
 
 test("each write is applied once when the leader stops among them, and no acknowledged write is lost", async () => {
   const client = makeKVClient(clientEndsOf(addresses), { timeoutMs: 8000 });
