@@ -14,7 +14,10 @@ import { until } from "./wait.ts";
 afterAll(cleanUp);
 
 const root = join(import.meta.dir, "../..");
-const copied = ["config", "ops", "LICENSE"].filter((name) => existsSync(join(root, name)));
+/** A page gets exactly the files that its reader is told to copy. */
+const copied = /cp -r "\$OLDPWD"\/\{(.*)\}/
+  .exec(readFileSync(join(root, "docs/examples.md"), "utf8"))![1]!
+  .split(",");
 
 /** Starts a program in a network of its own, where the ports of the pages are always free. */
 const inOwnNetwork = ["unshare", "-rn", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"];
