@@ -69,6 +69,8 @@ spec:
   # The first pod cannot become ready alone, so all pods start together. Updates still restart one pod at a time.
   podManagementPolicy: Parallel
   minReadySeconds: 10
+  # This is the default. It is written here, so that applying this file undoes a change to OnDelete.
+  updateStrategy: {type: RollingUpdate}
   selector:
     matchLabels:
       app.kubernetes.io/name: kvraft
@@ -87,14 +89,14 @@ spec:
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: DoNotSchedule
-          nodeTaintsPolicy: Honor
-          labelSelector:
-            matchLabels:
-              app.kubernetes.io/name: kvraft
+      # Two voters on one node would fail together. So the pod of a drained node waits for a free node.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: kvraft
       containers:
         - name: kvraft
           # Replace this with the image that you have built from ops/container/Containerfile.

@@ -1,4 +1,5 @@
 # Alert rules for Prometheus. Give each cluster its own job, with "kvraft" in its name. See docs/monitoring.md.
+# The window of a rate is shorter than its "for". Otherwise one short burst would fire the alert long after its end.
 groups:
   - name: kvraft
     rules:
@@ -64,8 +65,8 @@ groups:
 
       - alert: KvraftManyFailedRequests
         expr: >-
-          sum by (job, instance) (rate(kvraft_proposals_failed_total[5m]) + rate(kvraft_reads_failed_total[5m]))
-          / sum by (job, instance) (rate(kvraft_request_duration_seconds_count[5m])) > 0.05
+          sum by (job, instance) (rate(kvraft_proposals_failed_total[2m]) + rate(kvraft_reads_failed_total[2m]))
+          / sum by (job, instance) (rate(kvraft_request_duration_seconds_count[2m])) > 0.05
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -89,7 +90,7 @@ groups:
           description: "Check the network, and the load of both machines."
 
       - alert: KvraftFailedProposals
-        expr: rate(kvraft_proposals_failed_total[15m]) > 5
+        expr: rate(kvraft_proposals_failed_total[5m]) > 5
         for: 15m
         labels: {severity: warning}
         annotations:

@@ -51,3 +51,10 @@ test("a pod can write to /tmp, which a backup over HTTP needs", () => {
   const [container] = firstOf("StatefulSet").spec.template.spec.containers;
   expect(container.volumeMounts).toContainEqual({ name: "temporary", mountPath: "/tmp" });
 });
+
+test("two pods never share a node, also while another node is drained", () => {
+  const { metadata, spec } = firstOf("StatefulSet").spec.template;
+  expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution).toEqual([
+    { topologyKey: "kubernetes.io/hostname", labelSelector: { matchLabels: metadata.labels } },
+  ]);
+});
