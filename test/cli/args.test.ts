@@ -100,7 +100,7 @@ describe("a command line", () => {
     [
       ["put", "k", "-v"],
       "Unknown flag -v; write -- before a key or value that starts with -\n" +
-        "Usage: kvraft put <key> [<value> | - | @file]\nHelp:  kvraft help put",
+        "Usage: kvraft put <key> <value>\nHelp:  kvraft help put",
     ],
     [
       ["get"],

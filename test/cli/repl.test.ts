@@ -65,9 +65,9 @@ describe("commands from a pipe", () => {
       ["get", "get needs a key, or --prefix P\nUsage: get <key>... | --prefix P"],
       [
         "put a b c",
-        'put takes 1 to 2 arguments, found "a" "b" "c"; write quotes around a text with spaces\nUsage: put <key> [<value> | - | @file]',
+        'put takes 1 to 2 arguments, found "a" "b" "c"; write quotes around a text with spaces\nUsage: put <key> <value>',
       ],
-      ["put a", "put needs a value\nUsage: put <key> [<value> | - | @file]"],
+      ["put a", "put needs a value\nUsage: put <key> <value>"],
       [
         "get a -e b:1",
         "Unknown flag -e; write -- before a key or value that starts with -\nUsage: get <key>... | --prefix P",
