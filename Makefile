@@ -71,6 +71,7 @@ PREFIX ?= /usr/local
 # removes the program and leaves only its runtime.
 install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary and the systemd unit: PREFIX=/usr/local, DESTDIR
 	@case "$(PREFIX)" in /*) ;; *) echo 'Cannot install kvraft: PREFIX must be an absolute path' >&2; exit 2 ;; esac
+	@case "$(PREFIX)" in *[%\&\|\\]*) printf '%s\n' 'Cannot install kvraft: PREFIX has one of % & | \; choose another folder' >&2; exit 2 ;; esac
 	umask 022; mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
 	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/kvraft"
 	umask 022; sed 's|/usr/local/bin/kvraft|"$(PREFIX)/bin/kvraft"|' ops/systemd/kvraft.service \
