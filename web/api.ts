@@ -77,7 +77,7 @@ export async function request(method: string, path: string, options: Options = {
 
 /** Replaces the browser's own words for a body that cannot be read. */
 export function unreadable(error: unknown): never {
-  throw new ApiError(0, error instanceof SyntaxError ? notFromKvraft : "The server's answer broke off.");
+  throw new ApiError(0, error instanceof SyntaxError ? notFromKvraft : "The server's answer is incomplete.");
 }
 
 export async function read<Answer>(path: string, query: Query = {}): Promise<Answer> {

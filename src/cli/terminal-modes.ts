@@ -5,8 +5,8 @@ import { isatty } from "node:tty";
  * Keeps the runtime from changing the terminal when the process ends.
  *
  * Bun saves the terminal's modes at the start, and writes them back at the exit. A job in the background starts while the
- * shell edits its next line, with echo turned off. The end of that job would turn echo off for good. Bun cannot write the
- * modes to a closed descriptor.
+ * shell edits its next line, with echo turned off. The end of that job would leave echo turned off. So this function closes
+ * the terminal's descriptors first, and Bun cannot write the modes.
  */
 export function keepTerminalModesAtExit(): void {
   // Without a terminal on stdout, Bun restores only modes that the program has changed.

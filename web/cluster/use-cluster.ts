@@ -12,8 +12,8 @@ const everyMs = 1_000;
 export type Cluster = Loaded<{ readonly status: Status; readonly points: readonly Point[] } | undefined>;
 
 /**
- * Asks for the status each second, on all pages, and keeps the points of the last minute. Other pages than that of the
- * cluster get their own data first, because the status waits for the slowest member.
+ * Asks for the status each second, on all pages, and keeps the points of the last minute. Only the page Cluster asks
+ * at once. The other pages get their own data first, because the status waits for the slowest member.
  */
 export function useCluster(isClusterPage: boolean): Cluster {
   const isWanted = useHasAppeared() || isClusterPage;
