@@ -65,13 +65,15 @@ run: dist/kvraft ## Build, start a three-node cluster on this machine, and open 
 	@dist/kvraft dev
 
 PREFIX ?= /usr/local
+# The shell, sed or systemd would interpret these characters.
+PREFIX_FLAWS = $(strip $(foreach char," ' ` \ $$ % & |,$(findstring $(char),$(PREFIX))))
 .PHONY: install uninstall release
 
 # Builds only when there is no binary: `sudo make install` must not run npm as root. Never strip the binary: that
 # removes the program and leaves only its runtime.
 install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary and the systemd unit: PREFIX=/usr/local, DESTDIR
+	$(if $(PREFIX_FLAWS),$(error Cannot install kvraft: PREFIX has $(PREFIX_FLAWS) in it; choose another folder))
 	@case "$(PREFIX)" in /*) ;; *) echo 'Cannot install kvraft: PREFIX must be an absolute path' >&2; exit 2 ;; esac
-	@case "$(PREFIX)" in *[%\&\|\\]*) printf '%s\n' 'Cannot install kvraft: PREFIX has one of % & | \; choose another folder' >&2; exit 2 ;; esac
 	umask 022; mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
 	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/kvraft"
 	umask 022; sed 's|/usr/local/bin/kvraft|"$(PREFIX)/bin/kvraft"|' ops/systemd/kvraft.service \

@@ -16,8 +16,10 @@ test.skipIf(lacks("systemd-analyze"))(
   async () => {
     const prefix = `${temporaryFolder()}/with space`;
     const unit = `${prefix}/lib/systemd/system/kvraft.service`;
-    const refused = await $`make install PREFIX=${`${prefix}&b`}`.nothrow().quiet();
-    expect(`${refused.stderr}`).toContain("choose another folder");
+    for (const flaw of ["&", "|", "%", "\\", "'", '"', "`", "$$"]) {
+      const refused = await $`make install PREFIX=${`${prefix}${flaw}b`}`.nothrow().quiet();
+      expect(`${refused.stderr}`).toContain(`has ${flaw[0]} in it; choose another folder`);
+    }
     await $`make install PREFIX=${prefix}`.quiet();
     expect(await $`${prefix}/bin/kvraft version`.text()).toStartWith("kvraft ");
     expect(await $`systemd-analyze verify ${unit} 2>&1`.text()).not.toContain("kvraft");
