@@ -54,6 +54,7 @@ test("without a majority: 504 for a proposed write, 503 for the rest, and stream
   await world.skip(6);
   expect([proposed.status, proposed.json.error.outcome]).toEqual([504, "unknown"]);
   expect([late!.status, late!.header("Retry-After"), read!.status]).toEqual([503, "1", 503]);
+  expect(read!.json.error.message).toStartWith("Cannot read: ");
   expect(status!.body.match(/"reachable":false/g)).toHaveLength(2);
   expect((await stream.end()).received).toContain('event: failure\ndata: {"error":{"code":"Unreachable"');
   for (const machine of world.machines) machine.mute(false);

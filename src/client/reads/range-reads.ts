@@ -46,7 +46,7 @@ export interface VersionsOptions extends ReadOptions {
 
 /** Says how to decode each page of a read whose result arrives in several pages, such as a scan. */
 export interface PagedRead<Row> {
-  /** The name of the call in error messages, for example "scan". */
+  /** The name of the call in error messages, for example "count". */
   readonly name: string;
   readonly decode: (payload: ByteReader, head: AnswerHead) => RowPage<Row>;
 }
@@ -109,7 +109,7 @@ export class RangeReads {
       limit: checkLimit(options.limit),
     };
     return this.#scan(
-      { name: "scan", decode: (payload, head) => readRecords(payload, reads, head.wallMs) },
+      { name: "read", decode: (payload, head) => readRecords(payload, reads, head.wallMs) },
       asked,
       options,
     );
