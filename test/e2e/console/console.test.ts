@@ -247,7 +247,10 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await tab.addInitScript(`window.firstContent = new Promise((done) => new MutationObserver(() => {
       if (document.querySelector("main")) done(document.body.cloneNode(true));
     }).observe(document, { childList: true, subtree: true }))`);
-    for (const [hash, selector] of Object.values(consolePages)) {
+    // The folders of a very deep key load one after the other.
+    await client.put("a/b/c/d/e/f/g", "deep");
+    const deepKey = ["#keys?key=a/b/c/d/e/f/g", consolePages.keys[1]];
+    for (const [hash, selector] of [...Object.values(consolePages), deepKey]) {
       await tab.goto("about:blank");
       await tab.goto(url + hash);
       const hasData = `firstContent.then((body) => body.querySelector("${selector}") !== null)`;
