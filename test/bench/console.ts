@@ -1,6 +1,7 @@
 /**
  * Measures how long each page of the console takes from the start of the navigation until it shows its data. Each page
- * loads in turns with an empty and with a filled cache. The first load of all also starts a process of the browser.
+ * loads in turns with an empty and with a filled cache. The first load of all competes with the opening of the window.
+ * So each page also loads in several new windows that have finished opening. These have no cache, no font and no connection.
  * With SCREENSHOTS=folder, also saves a picture of each page after a minute of load.
  */
 import { chromiumPath, launchBrowser } from "../e2e/console/browser.ts";
@@ -13,28 +14,45 @@ if (chromiumPath === null)
 const { client, urls } = await startExampleCluster();
 const browser = await launchBrowser();
 
-async function measure(name: string, url: string, selector: string): Promise<void> {
+const newWindowCount = 5;
+/** Chromium uses the processors for about this long after it has opened a window. */
+const openingMs = 1_500;
+
+async function openWindow(url: string, selector: string) {
   const page = await browser.newPage();
   // The timer runs after the frame that shows the element.
   await page.addInitScript(`window.shown = new Promise(function look(done) {
     requestAnimationFrame(() => document.querySelector("${selector}") ? setTimeout(() => done(performance.now())) : look(done));
   })`);
-  const session = await page.context().newCDPSession(page);
   const load = async () => {
     await page.goto("about:blank");
     await page.goto(url);
     return Math.round(await page.evaluate<number>("shown"));
   };
-  const [empty, filled]: [number[], number[]] = [[], []];
+  return { page, load };
+}
+
+async function measure(name: string, url: string, selector: string): Promise<void> {
+  const { page, load } = await openWindow(url, selector);
+  const session = await page.context().newCDPSession(page);
+  const [empty, filled, fresh]: [number[], number[], number[]] = [[], [], []];
   for (let round = 0; round < Number(ROUNDS); round++) {
     await session.send("Network.clearBrowserCache");
     empty.push(await load());
     filled.push(await load());
   }
+  await page.close();
+  for (let round = 0; round < newWindowCount; round++) {
+    const window = await openWindow(url, selector);
+    await Bun.sleep(openingMs);
+    fresh.push(await window.load());
+    await window.page.close();
+  }
   const median = (times: number[]) => times.toSorted((a, b) => a - b)[times.length >> 1];
   const medians = `${median(empty)} ms with an empty cache, ${median(filled)} ms with a filled one`;
-  console.log(`${name.padEnd(8)} median ${medians}; the first load ${empty[0]} ms`);
-  await page.close();
+  console.log(
+    `${name.padEnd(8)} median ${medians}, ${median(fresh)} ms in a new window; the first load ${empty[0]} ms`,
+  );
 }
 
 async function takePictures(): Promise<void> {
