@@ -25,6 +25,7 @@ import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ClusterWatch } from "./monitor/cluster-watch.ts";
+import { ageProblemOf } from "./monitor/health-checks.ts";
 import { summaryOf } from "./monitor/request-summary.ts";
 import { slowRequestLine } from "./monitor/slow-request.ts";
 import { StallWatch, stallParts } from "./monitor/stall-watch.ts";
@@ -244,10 +245,12 @@ export class Node {
     this.stalls.check();
     const stalls = stallParts.map((part) => this.stalls.problemOf(part));
     const problems = [...stalls, replica.quota.problem].filter((text) => text !== "");
+    const behind = ageProblemOf(replica, config.timings);
     return {
       ...statusOf(ownProfile(config, level), replica),
       watches: this.service.watches.count,
       ...(problems.length > 0 && { problems }),
+      ...(behind !== "" && { behind }),
       requests: summaryOf(this.requestMeter),
       counters: countersOf(replica, this.clientTraffic),
       ...(replica.raft.isLeader ? { followers: this.#memberRequests.followers() } : {}),

@@ -82,3 +82,22 @@ test("health and errors follow a cluster that loses one server after the other",
   cluster.machines[1]!.crash();
   expect(await health()).toStartWith("3 unreachable: 0 of 3 servers answer\n");
 });
+
+test("health is degraded until a restarted member has caught up, so that an upgrade keeps its majority", async () => {
+  const { cluster, run } = stage();
+  cluster.start();
+  await cluster.run(3000);
+  const follower = cluster.machines.find((machine) => machine !== cluster.leader)!;
+  await follower.stop();
+  for (let count = 0; count < 8; count++) await run(`put missed ${"x".repeat(1_000_000)}`);
+  const { monitor } = follower.start();
+  const knowsLeader = () => monitor.checks("ready").some(({ name, isOk }) => name === "leader" && isOk);
+  await cluster.until(knowsLeader, "the member knows the leader");
+  follower.isDiskHung = true;
+  await cluster.run(300);
+  const { status, out } = await run("health");
+  expect(`${status} ${out}`).toMatch(/^1 degraded: 3 of 3 .*\n {2}\S+: This node has not caught up/);
+  follower.isDiskHung = false;
+  await cluster.run(1000);
+  expect((await run("health")).out).toStartWith("healthy");
+});

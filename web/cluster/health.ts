@@ -21,6 +21,7 @@ export interface Node {
   readonly wallTimeMs?: number;
   readonly watches?: number;
   readonly problems?: readonly string[];
+  readonly behind?: string;
   readonly followers?: readonly { address?: string; role?: string; state?: string; lag?: number }[];
 }
 
@@ -47,7 +48,7 @@ export function nodeHealthOf(status: Status, node: Node): Health {
   if (node.problems?.length) return { tone: "warn", text: "Has problems" };
   if (!node.leader) return { tone: "warn", text: "Knows no leader" };
   const { state, lag = 0 } = progressOf(status, node) ?? {};
-  return state === "snapshot" || lag > lagEntriesMax
+  return node.behind || state === "snapshot" || lag > lagEntriesMax
     ? { tone: "warn", text: "Catching up" }
     : { tone: "good", text: "Healthy" };
 }

@@ -36,8 +36,8 @@ export const healthCommand: Command = {
     "Prints a line that begins with one of four words, and then a line for each problem.",
     "",
     "Exit status:",
-    "  0  healthy: every member answers, follows the leader, and reports no problem",
-    "  1  degraded: there is a leader, but a member is missing or has a problem",
+    "  0  healthy: every member answers, has caught up with the leader, and reports no problem",
+    "  1  degraded: there is a leader, but a member is missing, is catching up, or has a problem",
     "  1  unavailable: servers answer, but no leader has a majority",
     "  3  unreachable: no server answers",
   ].join("\n"),
@@ -89,6 +89,7 @@ function verdictOn(nodes: readonly NodeStatus[]): Verdict {
   const problems = members.flatMap(({ node, follows }) => [
     ...problemsOf(node),
     ...(node.reachable && !follows ? [`${node.address}: does not follow the leader`] : []),
+    ...(follows && node.behind ? [`${node.address}: ${node.behind}`] : []),
   ]);
   const voters = members.filter(({ isVoter }) => isVoter);
   const hasMajority = 2 * voters.filter(({ follows }) => follows).length > voters.length;

@@ -92,11 +92,13 @@ export interface NodeStatus {
   readonly counters?: NodeCounters;
   /** Human-readable warnings: some work on this node has stalled, or the storage quota is exceeded. Absent if none apply. */
   readonly problems?: readonly string[];
+  /** Why the node has not caught up with the leader. Absent if it has. The check `caught-up` of /readyz says the same. */
+  readonly behind?: string;
   /** The address of the leader (`host:port`), or empty when the node does not know a leader. */
   readonly leader?: string;
 }
 
-const textKeys = ["name", "peerAddress", "nodeId", "clusterId", "state", "role", "leader"] as const;
+const textKeys = ["name", "peerAddress", "nodeId", "clusterId", "state", "role", "leader", "behind"] as const;
 const numberKeys = [
   "term",
   "commit",

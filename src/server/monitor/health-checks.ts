@@ -50,7 +50,8 @@ function leaderProblemOf({ raft, driver }: Replica): string {
   return raft.isLeader && !driver.isReady ? "This node was elected, and has not applied its log yet" : "";
 }
 
-function ageProblemOf({ freshness: { ageMs } }: Replica, { electionMaxMs }: Timings): string {
+/** Says why this node has not caught up with the leader. Returns an empty text if it has. */
+export function ageProblemOf({ freshness: { ageMs } }: Replica, { electionMaxMs }: Timings): string {
   if (ageMs === "unknown") return "This node has not caught up with a leader yet";
   if (ageMs <= Math.max(ageMsMax, 2 * electionMaxMs)) return "";
   return `The data of this node may be ${Math.round(ageMs)} ms out of date`;
