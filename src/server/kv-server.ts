@@ -42,6 +42,7 @@ import { describeLimits } from "./monitor/machine-limits.ts";
 import { Monitor } from "./monitor/monitor.ts";
 import { Node } from "./node.ts";
 import { PeerAdmission } from "./peer-admission.ts";
+import { readResetMark } from "./reset-mark.ts";
 import type { ReadFile } from "./security/cluster-key-files.ts";
 import { refusesJoin } from "./security/join-check.ts";
 import { ServerSecurity } from "./security/server-security.ts";
@@ -275,6 +276,8 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(seed),
       audit: this.#audit,
+      // Read the file before the node starts. A failure in the middle of its start would leave a part of it running.
+      resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
       failed: (error) => this.#fail(error),

@@ -14,11 +14,13 @@ import { type EachClient, Strangers } from "../service/access/strangers.ts";
 import { type Caller, ownSource } from "../service/caller.ts";
 import type { KvService } from "../service/kv-service.ts";
 import type { Replies } from "../service/replies.ts";
-import { isFresh, type ResetMark, readResetMark, resetMarkName } from "./reset-mark.ts";
+import { isFresh, type ResetMark, resetMarkName } from "./reset-mark.ts";
 
 export interface NodeUsersOptions extends Pick<ReplicaOptions, "env" | "config" | "log"> {
   readonly audit?: AuditLog | undefined;
   readonly eachClient: EachClient;
+  /** The content of the file `auth-reset`, if the data folder has one. */
+  readonly resetMark: ResetMark | undefined;
 }
 
 /**
@@ -68,7 +70,7 @@ export class NodeUsers {
       checksPeers,
     });
     this.strangers = new Strangers(env.clock, service.gate, replies);
-    this.#mark = readResetMark(env, config.dataDir);
+    this.#mark = options.resetMark;
     if (audit !== undefined) machine.listenToUsers(audit.listenerFor(machine.users));
   }
 

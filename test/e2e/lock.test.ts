@@ -78,6 +78,10 @@ describe.if(isRoot)("a lock file that this user may not write", () => {
     await using cluster = await stoppedCluster(join(disk, "data"));
     expect(run("mount", "-o", "remount,ro", disk).code).toBe(0);
     expectRefused(cluster, [], /LOCK": its file system is read-only, .* use a copy of the whole folder/);
+    const elsewhere = new Cluster({ nodes: 1, dataDir: () => disk });
+    expect(run(binary, "server", elsewhere.servers[0]!.configPath).text).toMatch(
+      /read-only .* ReadWritePaths/,
+    );
   }, 30_000);
 });
 
@@ -90,6 +94,31 @@ test.if(isRoot)(
     expectRefused(cluster, asNobody, /permission denied.*; give this user the right to read and write there/);
   },
   30_000,
+);
+
+test.if(isRoot)(
+  "a server that cannot read a file of root names the owner, and ends in order while the other members run",
+  async () => {
+    await using cluster = await Cluster.start();
+    await cluster.stop(0);
+    const folder = cluster.dataDir(0);
+    const start = () => run("timeout", "20", ...asNobody, binary, "server", cluster.servers[0]!.configPath);
+    const refusalOf = (path: string) => ({
+      code: 2,
+      text: expect.stringMatching(
+        new RegExp(
+          `^[^\\n]*"${path}" belongs to user 0 with mode 0600, and this process runs as user ${nobody}; see chown and chmod\\n$`,
+        ),
+      ),
+    });
+    run("chmod", "755", cluster.folder, join(cluster.folder, "data"));
+    run("chown", "-R", `${nobody}`, folder);
+    expect(run("sh", "-c", 'umask 077; "$0" auth reset "$1"', binary, folder).code).toBe(0);
+    expect(start()).toEqual(refusalOf(`${folder}/auth-reset`));
+    chmodSync(cluster.servers[0]!.configPath, 0o600);
+    expect(start()).toEqual(refusalOf(cluster.servers[0]!.configPath));
+  },
+  60_000,
 );
 
 test("a lock file that is a link or has content is named in the message, with a way to correct it", async () => {

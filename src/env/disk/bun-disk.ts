@@ -6,6 +6,7 @@ import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import type { Disk, DiskFile, DiskLock } from "./disk.ts";
 import { lockFile } from "./file-lock.ts";
+import { rightsAdviceFor } from "./rights-advice.ts";
 
 const openFlags = {
   create: fs.constants.O_RDWR | fs.constants.O_CREAT | fs.constants.O_EXCL,
@@ -247,22 +248,26 @@ function attempt<T>(action: string, path: string, run: () => T): T {
 
 function failure(action: string, path: string, error: unknown): KvraftError {
   const found = error instanceof Error ? error.message : String(error);
-  const [code, advice] = judge(codeOf(error));
+  const [code, advice] = judge(codeOf(error), path);
   return new KvraftError(code, `Cannot ${action} "${path}": ${found}; ${advice}`, { cause: error });
 }
 
-function judge(systemCode: string | undefined): [ErrorCode, string] {
+function judge(systemCode: string | undefined, path: string): [ErrorCode, string] {
   switch (systemCode) {
     case "ENOSPC":
     case "EDQUOT":
     case "SQLITE_FULL":
-      return ["NO_SPACE", "free space on that disk, or raise the quota, and start again"];
+      return ["NO_SPACE", "free space on that disk, or raise this user's disk quota, and start again"];
     case "ENOENT":
       return ["NOT_FOUND", "check the path and that nothing else removes files there"];
     case "EACCES":
     case "EPERM":
+      return ["IO_ERROR", `give this user the right to read and write there: ${rightsAdviceFor(path)}`];
     case "EROFS":
-      return ["IO_ERROR", "give this user the right to read and write there"];
+      return [
+        "IO_ERROR",
+        "choose a disk that can be written; under systemd, add the folder to ReadWritePaths",
+      ];
     case "EEXIST":
       return [
         "IO_ERROR",

@@ -8,6 +8,7 @@
  */
 import { Database } from "bun:sqlite";
 import * as fs from "node:fs";
+import { dirname } from "node:path";
 import { KvraftError } from "../../lib/error.ts";
 import type { DiskLock } from "./disk.ts";
 import { kindOf } from "./file-kind.ts";
@@ -27,6 +28,9 @@ export function lockFile(path: string): DiskLock | undefined {
   if (before !== undefined) {
     checkKind(path, before);
     checkRights(path, before);
+  } else {
+    // SQLite would not say why it cannot create the file.
+    fs.accessSync(dirname(path), fs.constants.W_OK);
   }
   const database = beginExclusive(path);
   if (database === undefined) return undefined;

@@ -3,6 +3,7 @@ import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { kindOf } from "./file-kind.ts";
+import { rightsAdviceFor } from "./rights-advice.ts";
 
 /** An open file whose path came from the person who runs kvraft, for example in a flag or a setting. */
 export interface GivenFile {
@@ -73,7 +74,8 @@ export function* givenFileChunks(path: string, { descriptor }: GivenFile): Gener
 
 function failedRead(path: string, error: unknown): KvraftError {
   if (error instanceof KvraftError) return error;
-  return new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${messageOf(error)}`, {
+  const advice = codeOf(error) === "EACCES" ? `; ${rightsAdviceFor(path)}` : "";
+  return new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${messageOf(error)}${advice}`, {
     cause: error,
   });
 }
