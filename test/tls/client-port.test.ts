@@ -213,6 +213,14 @@ test("a changed certificate is used without a signal, half a change is not, and 
   expect(await staysConnected(end)).toBe(true);
 });
 
+test("a reload warns of a certificate that is for another host", async () => {
+  const { cert, key } = await ca.server(["first", host]);
+  const other = stage.start({ tls: { ...tls, cert, key } });
+  const wrong = await ca.server(["elsewhere"]);
+  other.server.reload({ ...other.config, tls: { ...other.config.tls!, cert: wrong.cert, key: wrong.key } });
+  await other.logs(`The certificate of tls is not for ${host}`);
+});
+
 test("a revocation closes the open connections of that certificate only, and a client takes its new files", async () => {
   const bob = await ca.client("bob");
   const [ofAlice, ofBob] = [await stage.connect(node.port, alice), await stage.connect(node.port, bob)];

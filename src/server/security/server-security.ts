@@ -43,6 +43,7 @@ export class ServerSecurity {
    * The `Env` for connecting to peers: its outgoing connections use this server's cluster key and peer certificate, if any.
    */
   readonly env: Env;
+  readonly #host: string;
   readonly #peerTls: TlsFiles | undefined;
   readonly #keys: ClusterKeyFiles | undefined;
   readonly #log: (level: LogLevel, line: string) => void;
@@ -64,6 +65,7 @@ export class ServerSecurity {
     const { host, name } = servers[me]!;
     const names = name === undefined ? [host] : [name, host];
     const problemOf = (own: Certificate) => problemOfOwn(own, env.clock.wallMs());
+    this.#host = host;
     this.#log = log;
     this.tls = tls && new TlsFiles(tls, problemOf);
     const files = peerTls && new TlsFiles(peerTls, (own) => problemOf(own) ?? problemAsPeer(own, names));
@@ -80,7 +82,7 @@ export class ServerSecurity {
     };
     const net = { ...withCredentials(env.net, credentials), listen: env.net.listen.bind(env.net) };
     this.env = this.authenticatesPeers ? { ...env, net } : env;
-    this.#warn(host, servers.length);
+    this.#warn(servers.length);
   }
 
   /** Starts polling the certificate and key files for changes. */
@@ -175,8 +177,10 @@ export class ServerSecurity {
   }
 
   #reload(isAsked: boolean): void {
-    if (this.#hasChanged("tls", this.tls, isAsked))
+    if (this.#hasChanged("tls", this.tls, isAsked)) {
+      this.#warnOfOtherHost();
       this.#server?.each("client", (link) => this.#drop(link, this.#problemOfClient(link)));
+    }
     if (this.#hasChanged("peerTls", this.#peerTls, isAsked)) this.recheckPeers();
     if (this.#hasChanged("clusterKey", this.#keys, isAsked)) this.recheckPeers();
   }
@@ -205,12 +209,17 @@ export class ServerSecurity {
     link.terminate({ cause: "refused", text });
   }
 
-  #warn(host: string, serverCount: number): void {
-    if (this.tls?.context.own?.covers(host) === false)
+  /** This is no error, because clients may know the server under another name. */
+  #warnOfOtherHost(): void {
+    if (this.tls?.context.own?.covers(this.#host) === false)
       this.#log(
         "warn",
-        `The certificate of tls is not for ${host}: clients that dial this address refuse it`,
+        `The certificate of tls is not for ${this.#host}: clients that dial this address refuse it`,
       );
+  }
+
+  #warn(serverCount: number): void {
+    this.#warnOfOtherHost();
     if (this.tls !== undefined && this.#peerTls === undefined && serverCount > 1)
       this.#log(
         "warn",
