@@ -75,7 +75,9 @@ install: $(if $(wildcard dist/kvraft),,dist/kvraft) ## Install the built binary 
 	$(if $(PREFIX_FLAWS),$(error Cannot install kvraft: PREFIX has $(PREFIX_FLAWS) in it; choose another folder))
 	@case "$(PREFIX)" in /*) ;; *) echo 'Cannot install kvraft: PREFIX must be an absolute path' >&2; exit 2 ;; esac
 	umask 022; mkdir -p "$(DESTDIR)$(PREFIX)/bin" "$(DESTDIR)$(PREFIX)/lib/systemd/system"
-	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/kvraft"
+	@# Copy and rename, so that a command that starts meanwhile finds a whole binary.
+	install -m 755 dist/kvraft "$(DESTDIR)$(PREFIX)/bin/.kvraft.new"
+	mv -f "$(DESTDIR)$(PREFIX)/bin/.kvraft.new" "$(DESTDIR)$(PREFIX)/bin/kvraft"
 	umask 022; sed 's|/usr/local/bin/kvraft|"$(PREFIX)/bin/kvraft"|' ops/systemd/kvraft.service \
 	  > "$(DESTDIR)$(PREFIX)/lib/systemd/system/kvraft.service"
 	@echo "Installed $$(dist/kvraft version)"

@@ -11,6 +11,7 @@
  * - `LOCKED`           another process uses the data folder
  * - `IO_ERROR`         an operation of the disk or the network failed
  * - `NO_SPACE`         the disk is full
+ * - `NO_ADDRESS`       this machine does not have the address to listen on, or cannot resolve its name
  * - `INVALID_ARGUMENT` an argument is out of range
  * - `NOT_FOUND`        something does not exist, but must exist
  * - `EXISTS`           something exists, but must not exist
@@ -28,6 +29,7 @@ export type ErrorCode =
   | "LOCKED"
   | "IO_ERROR"
   | "NO_SPACE"
+  | "NO_ADDRESS"
   | "INVALID_ARGUMENT"
   | "NOT_FOUND"
   | "EXISTS"

@@ -1,10 +1,11 @@
-import { afterAll, expect, test } from "bun:test";
+import { afterAll, describe, expect, test } from "bun:test";
 import { existsSync, readFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { $ } from "bun";
 import { binary, cleanEnvironment, kvraft } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder, track } from "./processes.ts";
+import { canMount, mountTmpfs } from "./tmpfs.ts";
 import { until } from "./wait.ts";
 
 afterAll(cleanUp);
@@ -73,4 +74,45 @@ test("a server that cannot reach systemd warns and keeps running", async () => {
   expect((await kvraft(["status", "-o", "json", "-e", `127.0.0.1:${ports[0]}`])).stdout).toContain(
     '"reachable":true',
   );
+});
+
+describe("a start that may succeed later ends with status 3, after which systemd tries again", () => {
+  const start = (ip: string, variables: Record<string, string> = {}) => {
+    const servers = JSON.stringify([{ ip, port: freePorts(1)[0] }]);
+    const env = {
+      KVRAFT_ME: "0",
+      KVRAFT_SERVERS: servers,
+      KVRAFT_DATADIR: `${temporaryFolder()}/data`,
+      ...variables,
+    };
+    return kvraft(["server"], { env });
+  };
+  const endsWith = (text: string) => ({ code: 3, stderr: expect.stringContaining(text) });
+
+  test("the machine does not have its address or its name yet", async () => {
+    expect(await start("203.0.113.1")).toMatchObject(endsWith("no such address"));
+    expect(await start("no.such.host.invalid")).toMatchObject(endsWith("the host is unknown"));
+    expect(await start("127.0.0.1", { KVRAFT_HTTP_LISTEN: "203.0.113.1:8001" })).toMatchObject(
+      endsWith("http.listen"),
+    );
+  });
+
+  test.if(canMount)("the disk is full", async () => {
+    const disk = mountTmpfs("1m")!;
+    Bun.spawnSync(["dd", "if=/dev/zero", `of=${disk}/filler`, "bs=4096"]);
+    expect(await start("127.0.0.1", { KVRAFT_DATADIR: `${disk}/data` })).toMatchObject(
+      endsWith("free space"),
+    );
+  });
+});
+
+test("log lines have a priority only if stderr is the stream of the journal", async () => {
+  const path = `${temporaryFolder()}/journal`;
+  const logWith = async (stream: string) => {
+    const script = `exec 2> "$1"; JOURNAL_STREAM=${stream} "$0" server missing.yml`;
+    await Bun.spawn(["sh", "-c", script, binary, path], { env: cleanEnvironment() }).exited;
+    return readFileSync(path, "utf8");
+  };
+  expect(await logWith('$(stat -c %d:%i "$1")')).toMatch(/^<3>\S+Z error Cannot read/);
+  expect(await logWith("1:2")).toMatch(/^\d\S+Z error Cannot read/);
 });

@@ -284,7 +284,7 @@ test("an address that is in use or belongs to another machine is refused, and is
     }
   };
   expect(why("b", 5001)).toContain("IO_ERROR Cannot listen on b:5001: the port is in use");
-  expect(why("c", 5001)).toContain("IO_ERROR Cannot listen on c:5001: this machine has no such address");
+  expect(why("c", 5001)).toContain("NO_ADDRESS Cannot listen on c:5001: this machine has no such address");
   expect(why("b", 70_000)).toContain("the port is out of range");
   expect(why("b", 5002)).toBe("listening");
   expect([b.net.listen("b", 0, (socket) => new Side(world, socket)).port > 1024]).toEqual([true]);

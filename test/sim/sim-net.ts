@@ -1,7 +1,7 @@
 import type { Acceptor, ConnectFailure, Net, Socket, SocketHandler } from "../../src/env/net/net.ts";
 import type { Prng } from "../../src/env/prng.ts";
 import { emptyBytes } from "../../src/lib/bytes.ts";
-import { KvraftError } from "../../src/lib/error.ts";
+import { type ErrorCode, KvraftError } from "../../src/lib/error.ts";
 import { dialRetransmissionMs, retransmissionMs } from "./retransmission.ts";
 import { type Dialler, Link, type LinkMode, type NetMachine, SimSocket } from "./sim-connection.ts";
 import type { SimProcess } from "./sim-process.ts";
@@ -191,10 +191,12 @@ export class SimNet {
     { host, port }: { readonly host: string; readonly port: number },
     accept: Accept,
   ): Acceptor {
-    const cannot = (why: string) => new KvraftError("IO_ERROR", `Cannot listen on ${host}:${port}: ${why}`);
+    const cannot = (why: string, code: ErrorCode = "IO_ERROR") =>
+      new KvraftError(code, `Cannot listen on ${host}:${port}: ${why}`);
     if (this.ownerOf(host) !== machine && host !== "0.0.0.0")
       throw cannot(
         "this machine has no such address; listen on one of its own, or on all of them (the key listen)",
+        "NO_ADDRESS",
       );
     if (port < 0 || port > 65_535) throw cannot("the port is out of range; choose one from 0 to 65535");
     const chosen = port === 0 ? this.#choosePort() : port;

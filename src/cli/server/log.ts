@@ -3,6 +3,13 @@ import type { Clock, Timer } from "../../env/clock.ts";
 import type { Output } from "../context.ts";
 
 const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
+/** The journal of systemd takes the priority of a line from such a prefix, and removes it (sd-daemon(3)). */
+const journalPrefixByLevel: Readonly<Record<LogLevel, string>> = {
+  error: "<3>",
+  warn: "<4>",
+  info: "<6>",
+  debug: "<7>",
+};
 
 /** The rate limit's time window, in ms. At most `linesPerKindMax` similar lines are logged in each window. */
 const windowMs = 10_000;
@@ -40,14 +47,16 @@ export class ServerLog {
   logFormat: LogFormat = "text";
   readonly #output: Pick<Output, "write">;
   readonly #clock: Clock;
+  readonly #isJournal: boolean;
   readonly #kinds = new Map<string, Kind>();
   #windowEnd: Timer | undefined;
   #isClosed = false;
   #lastMessage = "";
 
-  constructor(output: Pick<Output, "write">, clock: Clock) {
+  constructor(output: Pick<Output, "write">, clock: Clock, isJournal = false) {
     this.#output = output;
     this.#clock = clock;
+    this.#isJournal = isJournal;
   }
 
   readonly log = (level: LogLevel, line: string): void => {
@@ -88,12 +97,15 @@ export class ServerLog {
   #write(level: LogLevel, message: string, more: number): void {
     this.#lastMessage = message;
     const time = new Date(this.#clock.wallMs()).toISOString();
+    const prefix = this.#isJournal ? journalPrefixByLevel[level] : "";
     if (this.logFormat === "json") {
-      this.#output.write(`${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);
+      this.#output.write(`${prefix}${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);
       return;
     }
     // Replace line feeds and control characters, so that untrusted text cannot forge a log entry or control the terminal.
     const text = message.replaceAll("\n", " | ").replaceAll(/\p{Cc}/gu, "?");
-    this.#output.write(`${time} ${level.padEnd(5)} ${text}${more > 0 ? ` (and ${more} more)` : ""}\n`);
+    this.#output.write(
+      `${prefix}${time} ${level.padEnd(5)} ${text}${more > 0 ? ` (and ${more} more)` : ""}\n`,
+    );
   }
 }

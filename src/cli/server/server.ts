@@ -8,6 +8,7 @@ import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, exitStatusOf } from "../exit-status.ts";
 import { stderrFor } from "../output/messages.ts";
 import { printDone } from "../output/output.ts";
+import { isStderrJournal } from "./journal.ts";
 import { ServerLog } from "./log.ts";
 import { notifySystemd } from "./notify-systemd.ts";
 import { checkSource, earlyLogFormat, readServerConfig, type ServerSource } from "./server-file.ts";
@@ -50,7 +51,8 @@ export const serverCommand: Command = {
     "The server logs to stderr. SIGTERM and SIGINT stop it in order (status 0); a second signal ends it at once.",
     "SIGHUP stops it in order when stderr is a terminal. Otherwise SIGHUP makes the server read its configuration",
     "again, for logLevel and the limits that can change while it runs. The status is 2 when the server cannot start",
-    "(configuration, data folder, port), and 1 when a fault has stopped it.",
+    "(configuration, data folder, port), 3 when a later start may succeed (the machine lacks its address, or the",
+    "disk is full), and 1 when a fault has stopped it.",
     "--check-config prints OK or every problem. config/every-option.yml explains all settings, such as names for",
     "servers and a separate port for the other members.",
     "Every setting can also come from the environment, as KVRAFT_ and its path in capitals: KVRAFT_ME,",
@@ -127,7 +129,7 @@ interface RunOptions {
 
 /** Reads the configuration and runs the server. If the server cannot start, writes the error to the server's log. */
 async function runWithLog(context: Context, source: ServerSource, options: RunOptions): Promise<number> {
-  const serverLog = new ServerLog(context.stderr, new BunClock());
+  const serverLog = new ServerLog(context.stderr, new BunClock(), isStderrJournal());
   try {
     serverLog.logFormat = await earlyLogFormat(context, source);
     const warnings: string[] = [];
@@ -142,7 +144,9 @@ async function runWithLog(context: Context, source: ServerSource, options: RunOp
     // A configuration can have several problems. Each one gets its own line.
     for (const line of error.code === "CONFIG" ? error.message.split("\n") : [error.message])
       serverLog.log("error", line);
-    return exitStatusOf(error);
+    // A later start may succeed without a change of the configuration, so systemd must be allowed to try again.
+    const mayPass = error.code === "NO_ADDRESS" || error.code === "NO_SPACE";
+    return mayPass ? exitStatus.notDone : exitStatusOf(error);
   } finally {
     serverLog.close();
   }

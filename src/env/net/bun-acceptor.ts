@@ -1,6 +1,6 @@
 import type { Socket as RawSocket, TCPSocketListener } from "bun";
 import { assert } from "../../lib/assert.ts";
-import { KvraftError } from "../../lib/error.ts";
+import { type ErrorCode, KvraftError } from "../../lib/error.ts";
 import { codeOf } from "../error-code.ts";
 import { BunSocket, events, type SocketEvents } from "./bun-socket.ts";
 import type { Acceptor, Socket, SocketHandler } from "./net.ts";
@@ -42,14 +42,15 @@ export class BunAcceptor implements Acceptor {
   #turnConnections = 0;
   #turnStartMs = 0;
 
-  /** Throws a KvraftError (IO_ERROR) when the port cannot be opened. */
+  /** Throws a KvraftError (IO_ERROR or NO_ADDRESS) when the port cannot be opened. */
   constructor(host: string, port: number, accept: (socket: Socket) => SocketHandler) {
     this.#accept = accept;
     try {
       this.#listener = this.#listen(host, port);
     } catch (error) {
       const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-      throw new KvraftError("IO_ERROR", `Cannot listen on ${address}: ${problemOf(error)}`, { cause: error });
+      const [code, problem] = problemOf(error);
+      throw new KvraftError(code, `Cannot listen on ${address}: ${problem}`, { cause: error });
     }
     this.port = this.#listener.port;
     this.#ip = ipOf(this.#listener);
@@ -106,13 +107,20 @@ function ipOf(listener: TCPSocketListener<SocketEvents>): string {
   return name.address;
 }
 
-function problemOf(error: unknown): string {
+function problemOf(error: unknown): [ErrorCode, string] {
   const code = codeOf(error);
   if (code === "EADDRINUSE")
-    return "the port is in use by another process; stop that process or choose another port";
+    return ["IO_ERROR", "the port is in use by another process; stop that process or choose another port"];
   if (code === "EADDRNOTAVAIL")
-    return "this machine has no such address; listen on one of its own, or on all of them (the key listen)";
-  if (code === "EACCES") return "the port needs special rights; choose one of 1024 or higher";
-  if (code === "ERR_OUT_OF_RANGE") return "the port is out of range; choose one from 0 to 65535";
-  return `${code ?? "the host is unknown"}; check that the host is an address of this machine`;
+    return [
+      "NO_ADDRESS",
+      "this machine has no such address; listen on one of its own, or on all of them (the key listen)",
+    ];
+  if (code === "EACCES") return ["IO_ERROR", "the port needs special rights; choose one of 1024 or higher"];
+  if (code === "ERR_OUT_OF_RANGE")
+    return ["IO_ERROR", "the port is out of range; choose one from 0 to 65535"];
+  const advice = "check that the host is an address of this machine";
+  return code === undefined
+    ? ["NO_ADDRESS", `the host is unknown; ${advice}`]
+    : ["IO_ERROR", `${code}; ${advice}`];
 }

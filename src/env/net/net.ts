@@ -77,7 +77,7 @@ export interface Acceptor {
 export type ConnectFailure = "refused" | "reset" | "unreachable";
 
 export interface Net extends Dialer {
-  /** Listens on an address. Throws a KvraftError (IO_ERROR) with the address when this is not possible. */
+  /** Listens on an address. Throws a KvraftError (IO_ERROR or NO_ADDRESS) with the address when this is not possible. */
   listen(host: string, port: number, accept: (socket: Socket) => SocketHandler): Acceptor;
 }
 
