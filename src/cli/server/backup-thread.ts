@@ -7,9 +7,11 @@ import { on, once } from "node:events";
 import { rmSync } from "node:fs";
 import { mkdtemp, open, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
+import { dirname } from "node:path";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import type { SnapshotSource } from "../../backup/save.ts";
 import { KVError } from "../../client/kv-error.ts";
+import { freeDiskBytes } from "../../env/process-usage.ts";
 import { workerProgram } from "../../env/real-env.ts";
 import type { BackupFile } from "../../http/http-host.ts";
 import type { Bytes } from "../../lib/bytes.ts";
@@ -79,11 +81,30 @@ async function feedThread(path: string, source: SnapshotSource, signal: AbortSig
   }
 }
 
+/**
+ * Returns a function that throws if more bytes would leave less than half of the space that `folder` has free now. The data
+ * folder may be on the same disk, and a server stops when it cannot write its log.
+ */
+function roomCheckOf(folder: string): (moreBytes: number) => void {
+  const freeBytes = () => freeDiskBytes(folder) ?? Number.POSITIVE_INFINITY;
+  const bytesAtStart = freeBytes();
+  let takenBytes = 0;
+  return (moreBytes) => {
+    // The disk does not show the bytes that are still in SQLite's cache, and the sum does not show other writers.
+    takenBytes += moreBytes;
+    if (Math.min(bytesAtStart - takenBytes, freeBytes() - moreBytes) >= bytesAtStart / 2) return;
+    throw new Error(
+      `it needs more than half of the ${bytesAtStart} bytes that are free in ${JSON.stringify(tmpdir())}`,
+    );
+  };
+}
+
 /** The worker thread's entry point: requests snapshot chunks from the main thread, and writes them to the backup file. */
 export async function serveBackupThread(): Promise<void> {
   const { saveSnapshot } = await import("../../backup/save.ts");
   const { path, ...head } = workerData as Start;
   const send = (message: FromThread) => parentPort!.postMessage(message);
+  const checkRoom = roomCheckOf(dirname(path));
   const source = {
     ...head,
     rowCount: undefined as number | undefined,
@@ -93,6 +114,7 @@ export async function serveBackupThread(): Promise<void> {
         const [{ chunk, rowCount }] = (await once(parentPort!, "message")) as [ToThread];
         source.rowCount = rowCount;
         if (chunk === undefined) return;
+        checkRoom(chunk.length);
         yield chunk;
       }
     },

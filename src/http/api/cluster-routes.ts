@@ -48,7 +48,9 @@ async function snapshot({ client, host, exchange }: ApiCall): Promise<HttpRespon
   const stream = await client.snapshot({ fresh: true });
   exchange.defer(() => void stream.close());
   const file = await host.saveBackup(stream, exchange.signal).catch((error: unknown) => {
-    throw error instanceof KvraftError ? new HttpError(503, error.code, error.message, "not-done") : error;
+    if (!(error instanceof KvraftError)) throw error;
+    if (!exchange.signal.aborted) host.log("warn", error.message);
+    throw new HttpError(503, error.code, error.message, "not-done");
   });
   exchange.defer(() => file.close());
   return {
