@@ -55,12 +55,28 @@ export async function resolveEndpoints(
       : undefined;
   const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
   const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
+  const hasPassword = Boolean(settings.user || context.environment.KVRAFT_USER);
+  if (listed !== undefined && file === undefined && hasPassword && tls.tls === undefined)
+    await checkUnusedFile(context, settings, listed.source);
   if (listed !== undefined) return { ...listed, ...tls, timeoutMs, clusterId: file?.config.clusterId };
   if (file !== undefined) {
     const { servers, clusterId } = file.config;
     return { servers, clusterId, timeoutMs, source: file.path, ...tls };
   }
   return { servers: defaultServers, timeoutMs, source: "the default", ...tls };
+}
+
+/**
+ * Throws a KvraftError (USAGE) if the default configuration file asks for TLS. `source` has named the servers, so that file
+ * is not used. Its owner probably still counts on TLS, and a mistyped address would get the password as plain text.
+ */
+async function checkUnusedFile(context: Context, settings: Settings, source: string): Promise<void> {
+  const file = await readConfigFile(context, settings, new GivenSettings({}));
+  if (file?.config.tls === undefined) return;
+  const problem = `${JSON.stringify(file.path)} asks for TLS, but ${source} replaces that file`;
+  const advice =
+    "give --cacert, or give -c with that file; for servers without TLS, give -c with a file that has no tls";
+  throw new KvraftError("USAGE", `Cannot send a password without TLS: ${problem}; ${advice}`);
 }
 
 /**

@@ -72,3 +72,21 @@ test("a variable that is nearly one of a client gives a warning, and one of a se
 test("the endpoints may be a URL", async () => {
   expect((await openedBy(new World(), "-e", "kvraft://e:5,e:6"))?.servers).toEqual(["e:5", "e:6"]);
 });
+
+test("a password is not sent without TLS because other endpoints have replaced a file that asks for TLS", async () => {
+  const world = new World();
+  world.files.set("kvraft.client.yml", toUtf8("servers: [{ip: a, port: 1}]\ntls: {ca: ca.crt}"));
+  world.files.set("plain.yml", fileOf(2));
+  expect(await openedBy(world, "-e", "e:5")).toBeDefined();
+  world.environment = { KVRAFT_USER: "root", KVRAFT_PASSWORD: "secret", KVRAFT_ENDPOINTS: "e:5" };
+  for (const flags of [[], ["-e", "e:6"]]) {
+    const { status, err } = await world.run("get", "k", ...flags);
+    expect([status, err]).toEqual([2, expect.stringContaining("Cannot send a password without TLS")]);
+  }
+  for (const flags of [
+    ["--cacert", "ca.crt"],
+    ["-c", "kvraft.client.yml"],
+    ["-c", "plain.yml"],
+  ])
+    expect((await world.run("get", "k", ...flags)).status).toBe(1);
+});
