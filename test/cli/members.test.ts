@@ -399,3 +399,14 @@ describe("a member with a name", () => {
     expect((await world.run("member", "replace", `${id2}=${id4}`)).status).toBe(0);
   });
 });
+
+test.each([
+  ["member", "remove"],
+  ["lease", "revoke"],
+  ["cert", "revoke"],
+  ["user", "delete"],
+  ["role", "delete"],
+])("%s rm and del suggest %s, and not the command that adds", async (group, verb) => {
+  for (const word of ["rm", "del"])
+    expect((await new World().run(group, word, "x")).err).toContain(`did you mean "${group} ${verb}"?`);
+});

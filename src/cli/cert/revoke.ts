@@ -11,6 +11,7 @@ import { CertFolder, dirFlag, loadAuthority, peerFlag, readCertificates } from "
 
 export const certRevokeCommand: Command = {
   name: "cert revoke",
+  foreignNames: ["cert rm", "cert del", "cert delete", "cert remove"],
   summary: "Add certificates to the revocation list",
   usage: "[file]...",
   argumentsMin: 0,

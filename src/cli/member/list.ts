@@ -8,6 +8,7 @@ import { withClient } from "../with-client.ts";
 
 export const memberListCommand: Command = {
   name: "member list",
+  foreignNames: ["members", "member ls"],
   summary: "Show the members of the cluster: id, address, role, lag",
   usage: "",
   argumentsMin: 0,

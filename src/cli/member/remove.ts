@@ -5,6 +5,7 @@ import { findNode, neverMember, parseMemberName } from "./name.ts";
 
 export const memberRemoveCommand: Command = {
   name: "member remove",
+  foreignNames: ["member rm", "member del", "member delete"],
   summary: "Remove members, in one change",
   usage: "<id | host:port | name>...",
   argumentsMin: 1,

@@ -10,7 +10,7 @@ const add = commandOnRole("add", {
 });
 
 const remove = commandOnRole("delete", {
-  foreignNames: ["role remove", "role rm"],
+  foreignNames: ["role remove", "role rm", "role del"],
   summary: "Delete a role",
   details: "All users lose the role. The role admin cannot be deleted.",
 });

@@ -23,7 +23,7 @@ const password = commandWithPassword("setPassword", {
 const remove = changingCommand(
   {
     name: "user delete",
-    foreignNames: ["user remove", "user rm"],
+    foreignNames: ["user remove", "user rm", "user del"],
     summary: "Delete a user",
     usage: "<user>",
     details:
