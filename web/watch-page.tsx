@@ -4,7 +4,7 @@ import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
 import { Button, PrefixSearch } from "./parts/controls.tsx";
 import { useWaitingForData } from "./parts/first-paint.ts";
 import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
-import { linkTo } from "./parts/route.ts";
+import { linkTo, useWindowEvent } from "./parts/route.ts";
 import { count } from "./quantities.ts";
 
 /** The page keeps this many changes, and draws them this often. So a busy cluster does not freeze the browser. */
@@ -48,9 +48,14 @@ function Changes({ prefix }: { prefix: string }) {
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
+  const [isHidden, setHidden] = useState(false);
+  // The first event of a stream says where to continue. So a tab that opens in the background waits for that event.
+  const updateHidden = () => setHidden(document.hidden && position.current.lastId !== undefined);
+  useWindowEvent("visibilitychange", updateHidden);
   useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
-    if (isPaused) return undefined;
+    // A browser has only six connections to a server, so a hidden tab gives up its own. It continues without a gap.
+    if (isPaused || isHidden) return undefined;
     const events = (all: KeyEvent[]) => {
       const total = (received.current[0]?.number ?? 0) + all.length;
       const newest = all
@@ -61,12 +66,15 @@ function Changes({ prefix }: { prefix: string }) {
     };
     const stop = new AbortController();
     watchPrefix(prefix, position.current, stop.signal, { events, connected }).catch(setError);
-    const timer = setInterval(() => setRows(received.current), drawEveryMs);
+    const timer = setInterval(() => {
+      setRows(received.current);
+      updateHidden();
+    }, drawEveryMs);
     return () => {
       stop.abort();
       clearInterval(timer);
     };
-  }, [isPaused, prefix]);
+  }, [isPaused, isHidden, prefix]);
   const total = rows[0]?.number ?? 0;
   const actions = !error && (
     <>

@@ -37,8 +37,11 @@ export function KeyEditor({ name, version, close }: EditorProps) {
   const [draft, setDraft] = useState(() => draftOf(version?.value));
   const hasConflict = seen !== version;
   const save: Submit = async (field) => {
+    const ttl = field("ttl").trim();
+    if (ttl === "keep" && version?.expires && !seen?.expires)
+      throw new Error("The key has no time to live to keep any more. Enter a new one, or empty the field.");
     try {
-      await putKey(key, seen, draft ? bytesOf(draft) : (seen ?? version!).value, field("ttl").trim());
+      await putKey(key, seen, draft ? bytesOf(draft) : (seen ?? version!).value, ttl);
       close(key);
     } catch (error) {
       if (version && hasStatus(error, 412)) setSeen(await getKey(key));

@@ -173,6 +173,17 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect((await client.getRecord("edited"))!.expires).toBe(expires!);
   });
 
+  test("an edit of a key that was deleted meanwhile asks for a new time to live", async () => {
+    await press("e");
+    await client.delete("edited");
+    await send();
+    await see("has been deleted", "dialog");
+    await send();
+    await see("no time to live to keep", "dialog");
+    await save({ ttl: "1h" });
+    expect((await client.getRecord("edited"))!.expires).toBeDefined();
+  });
+
   test("a deletion spares an unseen change, and the history undoes it and restores older values", async () => {
     const lease = await client.leases.grant({ ttlMs: 600_000 });
     const first = await client.put("deleted", "first");
@@ -337,6 +348,22 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     await tab.clock.runFor(1_000);
     await tab.waitForSelector("[aria-label=Changes] .head .badge.good");
     expect(lastIds).toEqual([undefined, `${revision}`]);
+  });
+
+  test("a watch in a hidden tab frees its connection, and misses nothing", async () => {
+    await using tab = await browser.newPage();
+    // Tabs of the test's browser are never hidden.
+    await tab.addInitScript(
+      `window.isHidden = true; Object.defineProperty(document, "hidden", { get: () => isHidden })`,
+    );
+    const ended = tab.waitForEvent("requestfailed", (request) => request.url().includes("/v1/watch"));
+    await tab.goto(`${url}#watch?prefix=hidden/`);
+    await ended;
+    await client.put("hidden/a", "1");
+    await tab.evaluate(
+      `isHidden = false; document.dispatchEvent(new Event("visibilitychange", { bubbles: true }))`,
+    );
+    await tab.getByRole("link", { name: "hidden/a" }).waitFor();
   });
 
   test("a page of another origin cannot write", async () => {
