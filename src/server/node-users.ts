@@ -67,6 +67,7 @@ export class NodeUsers {
       time,
       checks: this.#checks,
       audit,
+      warn: (line) => options.log("warn", line),
       checksPeers,
     });
     this.strangers = new Strangers(env.clock, service.gate, replies);

@@ -170,6 +170,9 @@ describe("with users", () => {
     let all = (await world.ask("POST /v1/login", { body: '{"password":hunter2}' })).received;
     for (let n = 0; n < 5; n++) all += (await world.ask("GET /v1/kv", as("nobody", `hunter2${n}`))).received;
     expect(all).toContain("Too many wrong passwords");
+    expect(world.machines.flatMap(({ warnings }) => warnings).join("\n")).toMatch(
+      /Refused a login of .* from .*: The name or/,
+    );
     expect(all).not.toContain("hunter2");
   });
 });

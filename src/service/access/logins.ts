@@ -20,6 +20,7 @@ export interface LoginsOptions {
   readonly time: Pick<ClusterTime, "wallMs">;
   readonly checks: PasswordChecks;
   readonly audit: AuditLog | undefined;
+  readonly warn: (line: string) => void;
   /** Whether servers must prove that they are members, by a cluster key or by certificates. */
   readonly checksPeers: boolean;
 }
@@ -70,6 +71,7 @@ export class Logins {
         if (user === undefined && !service.gate.isEnabled) return done(anonymous);
         // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
         audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
+        if (credential.type === "password") this.#warnOfRefusal(user, origin, verdict);
         done(isCurrent ? verdict : { ...notCurrent, text: `${verdict.text}. ${notCurrent.text}` });
       };
       if (credential.type === "token") settle(this.#byToken(credential.token));
@@ -132,6 +134,11 @@ export class Logins {
     const login = loginOf(user);
     const token = signToken(login, Math.floor(time.wallMs) + tokenLifeMs, key);
     return { name: user.name, token, lifeMs: tokenLifeMs, login };
+  }
+
+  #warnOfRefusal(user: User | undefined, { remote }: Origin, { text }: Problem): void {
+    const name = user === undefined ? "an unknown user" : JSON.stringify(user.name);
+    this.#options.warn(`Refused a login of ${name} from ${remote}: ${text}`);
   }
 
   #byToken(token: string): Verdict {
