@@ -128,6 +128,15 @@ groups:
           summary: "The {{ $labels.part }} of {{ $labels.instance }} has stalled for {{ $value | humanizeDuration }}."
           description: "Check the disk for log and store, and processor and swap for the loop."
 
+      # A merge or a snapshot from the leader can need as much room as the data has.
+      - alert: KvraftDiskNearlyFull
+        expr: kvraft_disk_free_bytes < kvraft_data_bytes + 256 * 1024 * 1024
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free."
+          description: "Enlarge the disk, or delete keys. A server stops when its disk is full."
+
       - alert: KvraftQuotaNearlyFull
         expr: kvraft_data_bytes / (kvraft_quota_bytes > 0) > 0.95
         for: 10m

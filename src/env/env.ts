@@ -18,9 +18,10 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
-  /** `usage` and `freeDiskBytes` report resource use, for metrics and logging only. The simulator omits both. */
+  /** These three functions report resource use, for metrics and logging only. The simulator omits them. */
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;
+  readonly measureFreeDiskBytes?: (folder: string, done: (bytes: number | undefined) => void) => void;
   /** Requests a garbage collection. Left to itself, the runtime frees unused buffers too late. */
   readonly collect?: () => void;
   /** A replacement for the real password hashing (argon2id), for tests and simulations that run in virtual time. */

@@ -1,4 +1,4 @@
-import { readdirSync, statfsSync, statSync } from "node:fs";
+import { readdirSync, statfs, statfsSync, statSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 
 /** The resource usage and limits of this process. A field is undefined if the operating system does not report it. */
@@ -36,6 +36,11 @@ export function processUsage(): ProcessUsage {
 export function freeDiskBytes(folder: string): number | undefined {
   const system = unlessItFails(() => statfsSync(folder));
   return system && system.bavail * system.bsize;
+}
+
+/** Does the same as `freeDiskBytes` in the thread pool, so that a hanging file system does not block the event loop. */
+export function measureFreeDiskBytes(folder: string, done: (bytes: number | undefined) => void): void {
+  statfs(folder, (error, system) => done(error ? undefined : system.bavail * system.bsize));
 }
 
 function unlessItFails<T>(read: () => T): T | undefined {

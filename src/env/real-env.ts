@@ -4,7 +4,7 @@ import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import type { Env } from "./env.ts";
 import { BunNet } from "./net/bun-net.ts";
-import { freeDiskBytes, processUsage } from "./process-usage.ts";
+import { freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The file that a worker runs: the binary, or `main.ts` when kvraft runs from source. */
@@ -23,6 +23,7 @@ export function realEnv(): Env {
     descriptorsMax: descriptorLimit(),
     usage: processUsage,
     freeDiskBytes,
+    measureFreeDiskBytes,
     collect: () => Bun.gc(false),
     random32: () => crypto.getRandomValues(new Uint32Array(1))[0]!,
   };

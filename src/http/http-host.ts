@@ -69,6 +69,7 @@ interface ServerMonitor {
     kind: "live" | "ready",
   ): readonly { readonly name: string; readonly isOk: boolean; readonly reason: string }[];
   summary(): Figures;
+  httpOpened(port: { readonly connectionCount: number }): void;
   httpAnswered(status: number): void;
 }
 

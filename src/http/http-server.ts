@@ -36,6 +36,7 @@ export class HttpServer {
       bytesMax: limits.clientBytes,
       answer: (head, exchange) => this.#answer(head, exchange),
     });
+    host.monitor.httpOpened(this.#listener);
     this.#clients = new LocalClients(host);
   }
 

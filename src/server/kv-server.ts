@@ -489,9 +489,10 @@ export class KVServer {
 
   // ---- Shutdown and fatal errors ----
 
-  /** Checks periodically whether the data folder was removed or replaced, and stops the server if so. */
+  /** Periodically measures the free disk space, and stops the server if its data folder was removed or replaced. */
   #watchFolder(): void {
     this.#folderWatch = this.#env.clock.after(watchFolderEveryMs, () => {
+      this.monitor.measureDisk();
       const gone = this.#folder.whyGone;
       if (gone === undefined) this.#watchFolder();
       else this.#fail(gone);

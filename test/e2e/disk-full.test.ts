@@ -1,6 +1,7 @@
 import { afterAll, describe, expect, test } from "bun:test";
-import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readdirSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { $ } from "bun";
 import { KVError } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
 import { startWithHttp } from "./http-cluster.ts";
@@ -160,6 +161,29 @@ describe.if(canMount)("over HTTP", () => {
     cluster.restart(0);
     await cluster.awaitLeader();
     await expectAll(cluster, acknowledged, valueBytes);
+  });
+
+  test("a backup leaves half of the free space to a data folder on the same disk", async () => {
+    const disk = mountTmpfs("96m")!;
+    await using cluster = new Cluster({ nodes: 1, dataDir: () => join(disk, "data") });
+    const [url] = (await startWithHttp(cluster, { TMPDIR: disk })) as [string];
+    for (let number = 0; number < 120; number++) expect(await put(url, number)).toBe(201);
+    const freeBytes = () => statfsSync(disk).bavail * statfsSync(disk).bsize;
+    // The first backup also flushes the memtable. The second one would fit, but would take two thirds of the rest.
+    const { length } = await (await fetch(`${url}/v1/snapshot`)).bytes();
+    const descriptors = `/proc/${cluster.servers[0]!.pid}/fd`;
+    await until(
+      "the server has closed the file",
+      async () => !(await $`ls -l ${descriptors}`.nothrow().text()).includes("kvraft-backup"),
+    );
+    writeFileSync(join(disk, "filler"), new Uint8Array(freeBytes() - 1.5 * length));
+    const refused = await fetch(`${url}/v1/snapshot`);
+    expect([refused.status, await refused.text()]).toEqual([503, expect.stringContaining("more than half")]);
+    await until("the log names the backup", () => /warn +Cannot prepare the backup/.test(cluster.logOf(0)));
+    await until("the metrics show the free space", async () => {
+      const metrics = await (await fetch(`${url}/metrics`)).text();
+      return metrics.includes(`\nkvraft_disk_free_bytes ${freeBytes()}\n`);
+    });
   });
 
   test("a backup that fills the temporary folder is refused, leaves no file, and harms nothing", async () => {

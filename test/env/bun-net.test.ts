@@ -343,7 +343,7 @@ test("the error for an address that is in use, or belongs to another machine, na
       return "listening";
     } catch (error) {
       expect(error).toBeInstanceOf(KvraftError);
-      expect((error as KvraftError).code).toBe("IO_ERROR");
+      expect((error as KvraftError).code).toBe(host === "127.0.0.1" ? "IO_ERROR" : "NO_ADDRESS");
       return (error as KvraftError).message;
     }
   };

@@ -200,7 +200,9 @@ test("a follower tells about the whole cluster", async () => {
 
 test("the metrics count HTTP, in the format that Accept asks for", async () => {
   await world.ask("PUT /v1/kv/metered");
+  await world.send("GET /v1/watch").has("progress");
   const { body } = await world.ask("GET /metrics");
+  expect(Number(/^kvraft_http_connections (\d+)$/m.exec(body)![1])).toBeGreaterThanOrEqual(2);
   expect(body).toMatch(/^kvraft_http_responses_total\{code="201"\} [1-9]/m);
   expect(body).toMatch(/^kvraft_request_duration_seconds_count\{protocol="http".* [1-9]/m);
   expect(

@@ -257,7 +257,10 @@ function judge(systemCode: string | undefined, path: string): [ErrorCode, string
     case "ENOSPC":
     case "EDQUOT":
     case "SQLITE_FULL":
-      return ["NO_SPACE", "free space on that disk, or raise this user's disk quota, and start again"];
+      return [
+        "NO_SPACE",
+        "free space on that disk, or raise the file system's limit for this user, and start again",
+      ];
     case "ENOENT":
       return ["NOT_FOUND", "check the path and that nothing else removes files there"];
     case "EACCES":

@@ -66,6 +66,10 @@ export class HttpListener implements StreamOwner {
     return this.#acceptor.port;
   }
 
+  get connectionCount(): number {
+    return this.#streams.size;
+  }
+
   /**
    * Stops accepting connections. Open ones get `stopMsMax` to finish their responses, and are then terminated. Resolves when
    * none is open.

@@ -1,7 +1,12 @@
 import type { Timings } from "../../config/config.ts";
 import type { Replica } from "../../replica/replica.ts";
-import type { Node } from "../node.ts";
-import { stallParts } from "./stall-watch.ts";
+import { type StallWatch, stallParts } from "./stall-watch.ts";
+
+/** The parts of a `Node` that the checks read. */
+interface CheckedNode {
+  readonly replica: Replica;
+  readonly stalls: StallWatch;
+}
 
 /** The result of one check of /livez or /readyz. */
 export interface HealthCheck {
@@ -23,7 +28,7 @@ const hopelessStallMs = 60_000;
  * Runs the checks of /livez. A failed check means that the server should be restarted. The checks cover only this node's log
  * and store, because a restart cannot fix problems of other members.
  */
-export function liveChecks(node: Node | undefined): HealthCheck[] {
+export function liveChecks(node: CheckedNode | undefined): HealthCheck[] {
   return (["log", "store"] as const).map((part) => {
     const isHopeless = node !== undefined && node.stalls.stalledMs[part] >= hopelessStallMs;
     return check(part, isHopeless ? node.stalls.problemOf(part) : "");
@@ -34,7 +39,11 @@ export function liveChecks(node: Node | undefined): HealthCheck[] {
  * Runs the checks of /readyz, which say whether clients should use this node. A node over its disk quota stays ready,
  * because clients must be able to delete keys to free space.
  */
-export function readyChecks(node: Node | undefined, isStopping: boolean, timings: Timings): HealthCheck[] {
+export function readyChecks(
+  node: CheckedNode | undefined,
+  isStopping: boolean,
+  timings: Timings,
+): HealthCheck[] {
   const unformed = "This server is no member of a cluster yet";
   return [
     check("running", isStopping ? "This server is stopping" : ""),

@@ -12,7 +12,7 @@ export interface MonitorOptions {
   readonly env: Env;
   readonly config: ServerConfig;
   readonly version: string;
-  readonly ports: Pick<ServerPorts, "usage">;
+  readonly ports: Pick<ServerPorts, "usage" | "httpConnectionsMax">;
   /** Returns the running `Node`, or undefined while the server belongs to no cluster. */
   readonly node: () => Node | undefined;
   readonly isStopping: () => boolean;
@@ -24,9 +24,29 @@ export interface MonitorOptions {
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #httpResponses: Record<number, number> = { 200: 0 };
+  #httpPort: { readonly connectionCount: number } | undefined;
+  #freeDiskBytes: number | undefined;
+  #isMeasuringDisk = false;
 
   constructor(options: MonitorOptions) {
     this.#options = options;
+    this.measureDisk();
+  }
+
+  /** Begins to measure the free space of the data folder's disk, unless the last measurement is still under way. */
+  measureDisk(): void {
+    if (this.#isMeasuringDisk) return;
+    const { env, config } = this.#options;
+    this.#isMeasuringDisk = true;
+    env.measureFreeDiskBytes?.(config.dataDir, (bytes) => {
+      this.#isMeasuringDisk = false;
+      this.#freeDiskBytes = bytes;
+    });
+  }
+
+  /** Adds the connections of the HTTP port to the metrics. */
+  httpOpened(port: { readonly connectionCount: number }): void {
+    this.#httpPort = port;
   }
 
   /** Returns all metrics. `accept` is the HTTP `Accept` header, which selects Prometheus text or OpenMetrics. */
@@ -85,6 +105,13 @@ export class Monitor {
     const { client, peer, clientsMax } = ports.usage;
     out.gauge("connections", "Accepted connections of the native protocol.", by("side", { client, peer }));
     out.gauge("client_connections_max", "The most clients that this server accepts.", clientsMax);
+    out.gauge("http_connections", "Open connections of the HTTP port.", this.#httpPort?.connectionCount);
+    out.gauge(
+      "http_connections_max",
+      "The most connections that the HTTP port keeps open.",
+      ports.httpConnectionsMax,
+    );
+    out.gauge("disk_free_bytes", "Free space on the disk of the data folder.", this.#freeDiskBytes);
     out.counter("http_responses_total", "Responses of the HTTP port.", by("code", this.#httpResponses));
     const ends: Record<string, number> = {};
     for (const { use, notAfterMs } of certificates())
