@@ -55,9 +55,6 @@ export async function resolveEndpoints(
       : undefined;
   const timeoutMs = settings.timeoutMs ?? file?.config.timeoutMs ?? defaultTimeoutMs;
   const tls = resolveTls(settings.tls, context.environment, file?.config.tls);
-  const hasPassword = Boolean(settings.user || context.environment.KVRAFT_USER);
-  if (listed !== undefined && file === undefined && hasPassword && tls.tls === undefined)
-    await checkUnusedFile(context, settings, listed.source);
   if (listed !== undefined) return { ...listed, ...tls, timeoutMs, clusterId: file?.config.clusterId };
   if (file !== undefined) {
     const { servers, clusterId } = file.config;
@@ -67,11 +64,18 @@ export async function resolveEndpoints(
 }
 
 /**
- * Throws a KvraftError (USAGE) if the default configuration file asks for TLS. `source` has named the servers, so that file
- * is not used. Its owner probably still counts on TLS, and a mistyped address would get the password as plain text.
+ * Call this before a password is sent. Throws a KvraftError (USAGE) if TLS is off only because --endpoints or
+ * KVRAFT_ENDPOINTS has replaced a default configuration file. The owner of that file probably still counts on TLS, and a
+ * mistyped address would get the password as plain text.
  */
-async function checkUnusedFile(context: Context, settings: Settings, source: string): Promise<void> {
-  const file = await readConfigFile(context, settings, new GivenSettings({}));
+export async function checkTlsForPassword(context: Context, settings: Settings): Promise<void> {
+  const source = listedEndpoints(context, settings)?.source;
+  if (source === undefined || settings.configPath !== undefined) return;
+  if (resolveTls(settings.tls, context.environment, undefined).tls !== undefined) return;
+  const file = await readConfigFile(context, settings, new GivenSettings({})).catch((error: unknown) => {
+    // The command does not need the file, so a file that cannot be read must not stop it.
+    if (!(error instanceof KvraftError)) throw error;
+  });
   if (file?.config.tls === undefined) return;
   const problem = `${JSON.stringify(file.path)} asks for TLS, but ${source} replaces that file`;
   const advice =

@@ -2,7 +2,7 @@ import { defaultTimeoutMs } from "../config/config.ts";
 import { formatAddress } from "../lib/address.ts";
 import { loginOptions } from "./auth/login-options.ts";
 import type { Client, Context, Settings } from "./context.ts";
-import { resolveEndpoints } from "./endpoints.ts";
+import { checkTlsForPassword, resolveEndpoints } from "./endpoints.ts";
 import { codeOf, failedOutcomeOf } from "./exit-status.ts";
 
 /**
@@ -18,8 +18,10 @@ export async function withClient(
   if (context.prompt !== undefined)
     return run(context.prompt.client, context.prompt.timeoutMs ?? defaultTimeoutMs);
   const { servers, timeoutMs, clusterId, source, tls } = await resolveEndpoints(context, settings);
+  const login = await loginOptions(context, settings);
+  if (login.password !== undefined) await checkTlsForPassword(context, settings);
   const client = await context.openClient(servers, timeoutMs, clusterId, {
-    ...(await loginOptions(context, settings)),
+    ...login,
     ...(tls && { tls }),
   });
   try {

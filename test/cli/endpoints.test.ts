@@ -78,6 +78,8 @@ test("a password is not sent without TLS because other endpoints have replaced a
   world.files.set("kvraft.client.yml", toUtf8("servers: [{ip: a, port: 1}]\ntls: {ca: ca.crt}"));
   world.files.set("plain.yml", fileOf(2));
   expect(await openedBy(world, "-e", "e:5")).toBeDefined();
+  world.input = [toUtf8("a new password")];
+  expect((await world.run("user", "add", "root", "-e", "e:5")).err).toContain("Cannot send a password");
   world.environment = { KVRAFT_USER: "root", KVRAFT_PASSWORD: "secret", KVRAFT_ENDPOINTS: "e:5" };
   for (const flags of [[], ["-e", "e:6"]]) {
     const { status, err } = await world.run("get", "k", ...flags);
@@ -89,4 +91,7 @@ test("a password is not sent without TLS because other endpoints have replaced a
     ["-c", "plain.yml"],
   ])
     expect((await world.run("get", "k", ...flags)).status).toBe(1);
+  expect((await world.run("config", "show")).status).toBe(0);
+  world.files.set("kvraft.client.yml", toUtf8("nonsense"));
+  expect((await world.run("get", "k")).status).toBe(1);
 });

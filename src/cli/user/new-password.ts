@@ -3,6 +3,7 @@ import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";
 import { nameArgument, passwordIn, usablePassword } from "../auth/login-options.ts";
 import type { Command, Context } from "../context.ts";
+import { checkTlsForPassword } from "../endpoints.ts";
 import { readAll } from "../input.ts";
 
 /** Makes a command that reads a new password for a user, and passes it to `client.users[method]`. */
@@ -22,7 +23,7 @@ export function commandWithPassword(
       details: `${details}\nAt a terminal, you type the new password twice. Otherwise it is read from stdin.`,
       examples: [`kvraft ${name} alice`, `kvraft ${name} backup --no-password`],
     },
-    ({ positionals, flags }, context, command) => {
+    ({ positionals, flags, settings }, context, command) => {
       if (positionals.length > 1)
         throw usageError(
           `${name} takes only the name; type the password when asked, or send it to stdin`,
@@ -32,7 +33,11 @@ export function commandWithPassword(
       const hasPassword = !flags.has("no-password");
       if (hasPassword && !context.stdin.isTerminal && !context.stdin.hasContent)
         throw usageError(`${name} needs a password from a terminal or from stdin, or --no-password`, command);
-      return async ({ users }) => users[method](user, hasPassword ? await newPassword(context, user) : null);
+      return async ({ users }) => {
+        if (!hasPassword) return users[method](user, null);
+        await checkTlsForPassword(context, settings);
+        return users[method](user, await newPassword(context, user));
+      };
     },
   );
 }
