@@ -4,8 +4,9 @@ import { type KeyEvent, type Position, watchPrefix } from "./event-stream.ts";
 import { Button, PrefixSearch } from "./parts/controls.tsx";
 import { useWaitingForData } from "./parts/first-paint.ts";
 import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
-import { linkTo, useWindowEvent } from "./parts/route.ts";
+import { linkTo } from "./parts/route.ts";
 import { count } from "./quantities.ts";
+import { useGivingWay } from "./use-giving-way.ts";
 
 /** The page keeps this many changes, and draws them this often. So a busy cluster does not freeze the browser. */
 const rowsMax = 200;
@@ -48,14 +49,10 @@ function Changes({ prefix }: { prefix: string }) {
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
-  const [isHidden, setHidden] = useState(false);
-  // The first event of a stream says where to continue. So a tab that opens in the background waits for that event.
-  const updateHidden = () => setHidden(document.hidden && position.current.lastId !== undefined);
-  useWindowEvent("visibilitychange", updateHidden);
+  const isGivingWay = useGivingWay(position.current);
   useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
-    // A browser has only six connections to a server, so a hidden tab gives up its own. It continues without a gap.
-    if (isPaused || isHidden) return undefined;
+    if (isPaused || isGivingWay) return undefined;
     const events = (all: KeyEvent[]) => {
       const total = (received.current[0]?.number ?? 0) + all.length;
       const newest = all
@@ -66,15 +63,12 @@ function Changes({ prefix }: { prefix: string }) {
     };
     const stop = new AbortController();
     watchPrefix(prefix, position.current, stop.signal, { events, connected }).catch(setError);
-    const timer = setInterval(() => {
-      setRows(received.current);
-      updateHidden();
-    }, drawEveryMs);
+    const timer = setInterval(() => setRows(received.current), drawEveryMs);
     return () => {
       stop.abort();
       clearInterval(timer);
     };
-  }, [isPaused, isHidden, prefix]);
+  }, [isPaused, isGivingWay, prefix]);
   const total = rows[0]?.number ?? 0;
   const actions = !error && (
     <>

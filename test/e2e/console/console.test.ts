@@ -350,20 +350,28 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(lastIds).toEqual([undefined, `${revision}`]);
   });
 
-  test("a watch in a hidden tab frees its connection, and misses nothing", async () => {
-    await using tab = await browser.newPage();
+  test("a hidden watch keeps running alone, gives way to the watches of other tabs, and misses nothing", async () => {
+    await using context = await browser.newContext();
     // Tabs of the test's browser are never hidden.
-    await tab.addInitScript(
+    await context.addInitScript(
       `window.isHidden = true; Object.defineProperty(document, "hidden", { get: () => isHidden })`,
     );
-    const ended = tab.waitForEvent("requestfailed", (request) => request.url().includes("/v1/watch"));
-    await tab.goto(`${url}#watch?prefix=hidden/`);
-    await ended;
+    const openWatch = async () => {
+      const tab = await context.newPage();
+      await tab.goto(`${url}#watch?prefix=hidden/`);
+      await tab.getByText("Live").waitFor();
+      return tab;
+    };
+    const first = await openWatch();
     await client.put("hidden/a", "1");
-    await tab.evaluate(
+    await first.getByRole("link", { name: "hidden/a" }).waitFor();
+    // The seventh watch needs one of the browser's six connections.
+    for (let count = 0; count < 6; count++) await openWatch();
+    await client.put("hidden/b", "2");
+    await first.evaluate(
       `isHidden = false; document.dispatchEvent(new Event("visibilitychange", { bubbles: true }))`,
     );
-    await tab.getByRole("link", { name: "hidden/a" }).waitFor();
+    await first.getByRole("link", { name: "hidden/b" }).waitFor();
   });
 
   test("a page of another origin cannot write", async () => {
@@ -444,9 +452,15 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     }
     await see("annreader", "tr");
     await expectAccessible();
+    // Leave the page first: it asks for /v1/auth every few seconds, and could take the one silent answer.
+    await page.goto("about:blank");
     await client.auth.enable();
+    await until(
+      "the server of the console has users on",
+      async () => (await fetch(`${url}v1/kv`)).status === 401,
+    );
     await page.route("**/v1/auth", () => {}, { times: 1 });
-    await page.reload();
+    await page.goto(`${url}#users`);
     await see("Connecting", "h1");
     expect(await flawsOf(page)).toEqual([]);
     await page.reload();
