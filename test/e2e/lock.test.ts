@@ -115,6 +115,9 @@ test.if(isRoot)(
     run("chown", "-R", `${nobody}`, folder);
     expect(run("sh", "-c", 'umask 077; "$0" auth reset "$1"', binary, folder).code).toBe(0);
     expect(start()).toEqual(refusalOf(`${folder}/auth-reset`));
+    const backup = join(cluster.folder, "backup");
+    expect(run(binary, "snapshot", "save", backup, "--data-dir", folder).code).toBe(0);
+    expect(run(...asNobody, binary, "snapshot", "inspect", backup)).toEqual(refusalOf(backup));
     chmodSync(cluster.servers[0]!.configPath, 0o600);
     expect(start()).toEqual(refusalOf(cluster.servers[0]!.configPath));
   },

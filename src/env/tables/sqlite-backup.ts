@@ -7,6 +7,7 @@ import { dirname } from "node:path";
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ErrorCode, KvraftError, messageOf } from "../../lib/error.ts";
 import { unpackerOf } from "../disk/compressed-file.ts";
+import { rightsAdviceFor } from "../disk/rights-advice.ts";
 import { codeOf } from "../error-code.ts";
 
 /**
@@ -568,9 +569,10 @@ function failure(action: "read" | "write", path: string, error: unknown): unknow
   const code = (error as { code?: unknown } | undefined)?.code;
   if (typeof code !== "string") return error;
   const kind: ErrorCode = code === "ENOSPC" || code === "EDQUOT" ? "NO_SPACE" : "IO_ERROR";
+  const advice = code === "EACCES" ? rightsAdviceFor(path) : "check the disk and the path";
   return new KvraftError(
     kind,
-    `Cannot ${action} the backup "${path}": ${messageOf(error)}; check the disk and the path`,
+    `Cannot ${action} the backup "${path}": ${messageOf(error)}; ${advice}`,
     cause,
   );
 }
