@@ -97,6 +97,12 @@ describe("a start that may succeed later ends with status 3, after which systemd
     );
   });
 
+  test.if(canMount)("the disk has no room for another file", async () => {
+    const disk = mountTmpfs("1m")!;
+    await $`mount -o remount,nr_inodes=1 ${disk}`;
+    expect(await start("127.0.0.1", { KVRAFT_DATADIR: disk })).toMatchObject(endsWith("ENOSPC"));
+  });
+
   test.if(canMount)("the disk is full", async () => {
     const disk = mountTmpfs("1m")!;
     Bun.spawnSync(["dd", "if=/dev/zero", `of=${disk}/filler`, "bs=4096"]);

@@ -8,7 +8,6 @@
  */
 import { Database } from "bun:sqlite";
 import * as fs from "node:fs";
-import { dirname } from "node:path";
 import { KvraftError } from "../../lib/error.ts";
 import type { DiskLock } from "./disk.ts";
 import { kindOf } from "./file-kind.ts";
@@ -28,9 +27,6 @@ export function lockFile(path: string): DiskLock | undefined {
   if (before !== undefined) {
     checkKind(path, before);
     checkRights(path, before);
-  } else {
-    // SQLite would not say why it cannot create the file.
-    fs.accessSync(dirname(path), fs.constants.W_OK);
   }
   const database = beginExclusive(path);
   if (database === undefined) return undefined;
@@ -52,8 +48,18 @@ class FileLock implements DiskLock {
   }
 }
 
+function openOrCreate(path: string): Database {
+  try {
+    return new Database(path, { readwrite: true, create: true });
+  } catch (error) {
+    // SQLite does not say why it cannot create a file. The same attempt through node:fs throws the system's error.
+    if (!fs.existsSync(path)) fs.closeSync(fs.openSync(path, "wx", 0o644));
+    throw error;
+  }
+}
+
 function beginExclusive(path: string): Database | undefined {
-  const database = new Database(path, { readwrite: true, create: true });
+  const database = openOrCreate(path);
   try {
     // Keep SQLite's journal in memory. A journal on disk would need space, and the disk may be full.
     database.run("PRAGMA journal_mode=MEMORY");
