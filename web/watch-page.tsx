@@ -6,7 +6,7 @@ import { useWaitingForData } from "./parts/first-paint.ts";
 import { Badge, Card, KeyLink, PageHead, Problem, Table } from "./parts/layout.tsx";
 import { linkTo } from "./parts/route.ts";
 import { count } from "./quantities.ts";
-import { useGivingWay } from "./use-giving-way.ts";
+import { useSuspension } from "./use-suspension.ts";
 
 /** The page keeps this many changes, and draws them this often. So a busy cluster does not freeze the browser. */
 const rowsMax = 200;
@@ -49,10 +49,10 @@ function Changes({ prefix }: { prefix: string }) {
   const [isPaused, setPaused] = useState(false);
   const [isConnected, connected] = useState(false);
   const [error, setError] = useState<Error>();
-  const isGivingWay = useGivingWay(position.current);
+  const isSuspended = useSuspension(position.current);
   useWaitingForData(!isConnected && !error);
   useLayoutEffect(() => {
-    if (isPaused || isGivingWay) return undefined;
+    if (isPaused || isSuspended) return undefined;
     const events = (all: KeyEvent[]) => {
       const total = (received.current[0]?.number ?? 0) + all.length;
       const newest = all
@@ -68,7 +68,7 @@ function Changes({ prefix }: { prefix: string }) {
       stop.abort();
       clearInterval(timer);
     };
-  }, [isPaused, isGivingWay, prefix]);
+  }, [isPaused, isSuspended, prefix]);
   const total = rows[0]?.number ?? 0;
   const actions = !error && (
     <>

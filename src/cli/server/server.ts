@@ -145,8 +145,8 @@ async function runWithLog(context: Context, source: ServerSource, options: RunOp
     for (const line of error.code === "CONFIG" ? error.message.split("\n") : [error.message])
       serverLog.log("error", line);
     // A later start may succeed without a change of the configuration, so systemd must be allowed to try again.
-    const mayPass = error.code === "NO_ADDRESS" || error.code === "NO_SPACE";
-    return mayPass ? exitStatus.notDone : exitStatusOf(error);
+    const isTemporary = error.code === "NO_ADDRESS" || error.code === "NO_SPACE";
+    return isTemporary ? exitStatus.notDone : exitStatusOf(error);
   } finally {
     serverLog.close();
   }

@@ -209,7 +209,7 @@ export class ServerSecurity {
     link.terminate({ cause: "refused", text });
   }
 
-  /** This is no error, because clients may know the server under another name. */
+  /** Warns if the certificate of `tls` lacks the host of this server. Clients may use another name, so it stays in use. */
   #warnOfOtherHost(): void {
     if (this.tls?.context.own?.covers(this.#host) === false)
       this.#log(

@@ -350,7 +350,7 @@ describe.skipIf(chromiumPath === null)("the web console", () => {
     expect(lastIds).toEqual([undefined, `${revision}`]);
   });
 
-  test("a hidden watch keeps running alone, gives way to the watches of other tabs, and misses nothing", async () => {
+  test("a hidden watch keeps running alone, frees its connection for other tabs, and misses nothing", async () => {
     await using context = await browser.newContext();
     // Tabs of the test's browser are never hidden.
     await context.addInitScript(
