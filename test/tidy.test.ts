@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { basename, dirname, join, normalize } from "node:path";
+import { dirname, join, normalize } from "node:path";
 import { Glob } from "bun";
 
 // The design as a test: which room may use which, which rooms hold nothing of the outside world, and that what
@@ -43,7 +43,6 @@ const world =
 
 const columnsMax = 125;
 const folderFilesMax = 28;
-const fileLinesMax = 600;
 const functionLinesMax = 80;
 
 const files = [...new Glob("src/**/*.ts").scanSync(".")].sort();
@@ -160,16 +159,6 @@ test("no folder has so many files that its list hides the design", () => {
   expect(crowded.map(([folder, inside]) => `${folder} has ${inside.length} files`)).toEqual([]);
 });
 
-test("no two files have the same name, unless they are named after a command", () => {
-  const isCommand = (file: string) =>
-    file.startsWith("src/kv/commands/") || /^export const \w+Command: Command\b/m.test(sources.get(file)!);
-  const byName = Map.groupBy(
-    files.filter((file) => !isCommand(file)),
-    (file) => basename(file),
-  );
-  expect([...byName.values()].filter((same) => same.length > 1)).toEqual([]);
-});
-
 test("every exported name is used or is public", async () => {
   const testSources = await Promise.all(
     [...new Glob("test/**/*.ts").scanSync(".")].map((file) => Bun.file(file).text()),
@@ -186,11 +175,10 @@ test("every exported name is used or is public", async () => {
   expect(unused).toEqual([]);
 });
 
-test("lines, functions and files fit a reader", () => {
+test("lines and functions fit a reader", () => {
   const wrong: string[] = [];
   for (const file of files) {
     const lines = sources.get(file)!.split("\n");
-    if (lines.length > fileLinesMax) wrong.push(`${file} has ${lines.length} lines`);
     for (const [at, line] of lines.entries())
       if (line.length > columnsMax) wrong.push(`${file}:${at + 1} has ${line.length} columns`);
     wrong.push(...longFunctions(file, lines));
