@@ -17,6 +17,8 @@ SEARCHES := test/sim/ \
 IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev readme)
 # Nothing runs beside these: they measure time.
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts crash handover)
+# These install and run programs of others, so `make test` leaves them out.
+OUTSIDE := test/e2e/outside/
 
 .DEFAULT_GOAL := help
 .PHONY: FORCE help build library run test unit e2e sim canaries fuzz chaos programs check format bench bench-store bench-compression bench-data bench-watch bench-leases bench-scrapes bench-locks bench-security bench-operations clean
@@ -92,7 +94,7 @@ release: $(STAMP) ## Reproducible archives with checksums in dist/release: TARGE
 NOT_UNIT := test/e2e/ test/chaos/ test/programs/ $(SEARCHES)
 UNIT = $(TEST) --timeout 120000 --parallel=2 test $(patsubst %,--path-ignore-patterns='%**',$(NOT_UNIT))
 E2E = $(TEST) --timeout 120000 --parallel=2 test/e2e test/chaos test/programs \
-	$(addprefix --path-ignore-patterns=,$(IN_TURN) $(ALONE)) && $(TEST) --timeout 120000 $(IN_TURN)
+	$(addprefix --path-ignore-patterns=,$(IN_TURN) $(ALONE) '$(OUTSIDE)**') && $(TEST) --timeout 120000 $(IN_TURN)
 E2E_ALONE = $(TEST) --timeout 120000 $(ALONE)
 SEARCH = $(TEST) --timeout 3600000 --parallel=2 $(SEARCHES)
 WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo nice -n 19)
@@ -100,6 +102,10 @@ WHEN_IDLE = $(shell chrt --idle 0 true 2>/dev/null && echo chrt --idle 0 || echo
 test: check build ## Everything that must pass: check, unit, e2e, and beside them the searches. SLOW=1 tries more seeds
 	@$(MAKE) --no-print-directory -j2 unit-then-e2e searches-when-idle
 	$(E2E_ALONE)
+
+.PHONY: test-outside
+test-outside: build ## kvraft with programs of others, such as nginx, which it installs below node_modules (needs Debian): ONLY=nginx
+	$(TEST) --timeout 600000 $(OUTSIDE)$(ONLY)
 
 unit-then-e2e:
 	$(UNIT)

@@ -1,0 +1,71 @@
+/**
+ * Installs the programs of others that a test file needs. They go below node_modules, so that the machine stays as it is
+ * and nobody needs to be root. A program that cannot be installed fails its tests: they are never skipped.
+ */
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
+
+const installations = join(import.meta.dir, "../../../node_modules/.outside");
+
+/** Returns the folder `name`, which `fill` fills once. A name must change when its content shall change. */
+export async function installOnce(name: string, fill: (folder: string) => Promise<void>): Promise<string> {
+  const folder = join(installations, name);
+  const mark = `${folder}.installed`;
+  if (existsSync(mark)) return folder;
+  rmSync(folder, { recursive: true, force: true });
+  mkdirSync(folder, { recursive: true });
+  await fill(folder);
+  await Bun.write(mark, "");
+  return folder;
+}
+
+/** Runs one step of an installation. Throws with its output if it fails. */
+export async function runInstaller(...command: string[]): Promise<void> {
+  const child = Bun.spawn(command, { stdin: "ignore", stdout: "pipe", stderr: "pipe" });
+  const [stdout, stderr, status] = await Promise.all([
+    child.stdout.text(),
+    child.stderr.text(),
+    child.exited,
+  ]);
+  if (status !== 0)
+    throw new Error(`Cannot install: ${command.join(" ")} ended with ${status}\n${stdout}${stderr}`);
+}
+
+/**
+ * Unpacks Debian packages, and those of their dependencies that the machine lacks. No script of a package runs, so no
+ * service starts. The files are below `root`, such as `${root}/usr/sbin/nginx`, and the programs need `environment`.
+ */
+export async function installDebianPackages(...packages: string[]) {
+  if (Bun.which("apt-get") === null)
+    throw new Error(
+      `Cannot install ${packages.join(", ")}: there is no apt-get; use Debian, or a container of it`,
+    );
+  const root = await installOnce(`debian-${packages.join("_")}`, async (folder) => {
+    const [lists, archives] = [join(folder, "apt/lists"), join(folder, "apt/archives")];
+    for (const each of [lists, archives]) mkdirSync(join(each, "partial"), { recursive: true });
+    const settings = [`Dir::State::lists=${lists}`, `Dir::Cache=${folder}/apt`, "Debug::NoLocking=1"];
+    const apt = ["apt-get", "-qq", ...settings.flatMap((setting) => ["-o", setting])];
+    await runInstaller(...apt, "update");
+    await runInstaller(
+      ...apt,
+      "install",
+      "--download-only",
+      "--reinstall",
+      "--no-install-recommends",
+      ...packages,
+    );
+    for (const name of readdirSync(archives).filter((name) => name.endsWith(".deb")))
+      await runInstaller("dpkg-deb", "--extract", join(archives, name), folder);
+    rmSync(join(folder, "apt"), { recursive: true });
+  });
+  const libraries = new Bun.Glob("{,usr/}lib/*-linux-gnu*").scanSync({
+    cwd: root,
+    onlyFiles: false,
+    absolute: true,
+  });
+  const environment = {
+    PATH: `${root}/usr/sbin:${root}/usr/bin:${process.env["PATH"]}`,
+    LD_LIBRARY_PATH: [`${root}/usr/lib`, ...libraries].join(":"),
+  };
+  return { root, environment };
+}
