@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { KVClient } from "kvraft";
 import { binary, cleanEnvironment } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
-import { cleanUp, track } from "./processes.ts";
+import { atEnd, cleanUp, track } from "./processes.ts";
 import { Terminal } from "./terminal.ts";
 import { until } from "./wait.ts";
 
@@ -109,6 +109,95 @@ test("SIGTERM is passed on, and the lock is held until the command has ended", a
   await holder.child.stdin.end();
   expect((await holder.ended).code).toBe(7);
   expect(await client.leaderOf("term")).toBeUndefined();
+});
+
+/** Writes its process id into a file, and then works for a minute whatever signal it gets. */
+const worker = `sh -c 'trap "" INT TERM HUP; echo $$ >$0; echo running; exec sleep 60 >/dev/null 2>&1'`;
+
+/** Whether the worker that wrote this file runs. It is killed at the end in any case. */
+function workerOf(file: string): () => boolean {
+  const id = Number(readFileSync(file, "utf8"));
+  const runs = () =>
+    /\(sleep\) [^Z]|\(sh\) [^Z]/.test(`${Bun.spawnSync(["cat", `/proc/${id}/stat`]).stdout}`);
+  atEnd(() => runs() && process.kill(id, "SIGKILL"));
+  return runs;
+}
+
+const places = [
+  ["in its group", "WORKER; echo done"],
+  ["under timeout", "timeout 100 WORKER; echo done"],
+  ["in another group, orphaned and without environment", "(env -i timeout 100 WORKER &); sleep 60"],
+  ["as a daemon", "(setsid WORKER &); sleep 60"],
+  ["in another session without environment", "env -i setsid WORKER; echo done"],
+] as const;
+
+async function startWorker(script: string, ...args: string[]) {
+  const file = join(cluster.folder, crypto.randomUUID());
+  const holder = start(
+    ...args,
+    "sh",
+    "-c",
+    script.replace("WORKER", () => `${worker} ${file}`),
+  );
+  await holder.printed("running");
+  return { holder, runs: workerOf(file) };
+}
+
+test.concurrent.each(places)(
+  "after SIGTERM, a worker %s has ended before the next holder gets the lock",
+  async (name, script) => {
+    const { holder, runs } = await startWorker(script, "lock", name, "--");
+    holder.child.kill("SIGTERM");
+    await using _ = await client.lock(name);
+    expect([runs(), await holder.child.exited]).toEqual([false, 143]);
+  },
+);
+
+test.each(places)("after the loss of the lock, a worker %s has ended before kvraft", async (name, script) => {
+  const { holder, runs } = await startWorker(script, "elect", `lost ${name}`, "me", "--ttl", "5s", "--");
+  await client.leases.revoke((await client.leaderOf(`lost ${name}`))!.lease!);
+  expect([await holder.child.exited, runs()]).toEqual([5, false]);
+});
+
+test.each(places.slice(0, 4))("after kill -9 of kvraft, a worker %s is killed", async (name, script) => {
+  const { holder, runs } = await startWorker(
+    `trap 'echo ready' WINCH; (${script}) & wait; wait`,
+    "lock",
+    `nine ${name}`,
+    "--",
+  );
+  holder.child.kill("SIGWINCH");
+  await holder.printed("ready");
+  holder.child.kill("SIGKILL");
+  await until("the worker has ended", () => !runs(), 10_000);
+});
+
+test("a worker finishes its clean-up under the lock, after Ctrl-C or a signal from elsewhere", async () => {
+  const work =
+    "trap 'sleep 0.3; $kvraft get $KVRAFT_KEY >/dev/null && echo held; exit' TERM; echo running; sleep 30 & wait";
+  for (const isCtrlC of [true, false]) {
+    const holder = start("lock", "clean-up", "--", "sh", "-c", `(${work}) & read line; kill -9 $$`);
+    await holder.printed("running");
+    if (isCtrlC) holder.child.kill("SIGINT");
+    else await holder.child.stdin.end();
+    expect(await holder.ended).toMatchObject({
+      code: isCtrlC ? 130 : 137,
+      stdout: expect.stringContaining("held"),
+    });
+  }
+});
+
+test("a command that ends by itself releases the lock, and its background process goes on", async () => {
+  const { holder, runs } = await startWorker("WORKER & read line; exit 0", "lock", "itself", "--");
+  await holder.child.stdin.end();
+  expect([await holder.child.exited, await client.leaderOf("itself"), runs()]).toEqual([0, undefined, true]);
+});
+
+test("SIGTERM to watch --exec stops all that the running command has started", async () => {
+  const from = `${await client.put("exec", "1")}`;
+  const { holder, runs } = await startWorker("WORKER; echo done", "watch", "exec", "--from", from, "--exec");
+  holder.child.kill("SIGTERM");
+  expect([await holder.child.exited, runs()]).toEqual([143, false]);
 });
 
 test("under nohup, SIGHUP does not end the command", async () => {

@@ -1,20 +1,24 @@
 import { readFileSync } from "node:fs";
+import { ProcessTree } from "../process-tree.ts";
 
 /** The signals that kvraft forwards to the child process. The child is detached, so it gets none from the terminal. */
 const passedSignals = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR2", "SIGWINCH"] as const;
-/** After sending SIGTERM, `stop` polls at this interval, in ms, until all processes of the group have exited. */
-const lookEveryMs = 10;
 
 /**
  * The child process of `kvraft lock` or `elect`, and its descendants. They run in their own Unix session and process
- * group, so that one signal reaches them all. They inherit kvraft's stdout and stderr.
+ * group, get kvraft's signals, and do not outlive kvraft. They inherit kvraft's stdout and stderr.
  */
 export class ProcessGroup {
   /** Resolves with the child's exit status. If a signal killed it, that is 128 plus the signal's number, as in a shell. */
   readonly exited: Promise<number>;
-  readonly #id: number;
+  readonly #tree: ProcessTree;
   readonly #guard = startGuard();
-  readonly #pass = (signal: NodeJS.Signals) => void this.#signal(signal);
+  #wasAskedToEnd = false;
+  readonly #pass = (signal: NodeJS.Signals) => {
+    if (signal === "SIGWINCH" || signal === "SIGUSR2") return void this.#tree.signalGroup(signal);
+    this.#wasAskedToEnd = true;
+    this.#tree.signalAll(signal);
+  };
 
   /** Starts the command without a shell. Throws the error of the system when it cannot start. */
   constructor(
@@ -26,13 +30,9 @@ export class ProcessGroup {
       if (signal !== "SIGHUP" || !ignoresHangUp()) process.on(signal, this.#pass);
     process.on("SIGTSTP", ignoreSuspension);
     try {
-      const child = Bun.spawn([...command], {
-        stdio: [stdin, "inherit", "inherit"],
-        env: { ...process.env, ...variables },
-        detached: true,
-      });
-      this.#id = child.pid;
-      void this.#tellGuard(`${child.pid}\n`);
+      this.#tree = new ProcessTree(command, variables, stdin, "own");
+      const { child, mark = "" } = this.#tree;
+      void this.#tellGuard(`${child.pid} ${mark}\n`);
       this.exited = child.exited;
     } catch (error) {
       this.close();
@@ -40,22 +40,23 @@ export class ProcessGroup {
     }
   }
 
-  interrupt(): void {
-    this.#signal("SIGINT");
+  /** Whether a signal has asked the child to end, or has killed it. If not, a child that has exited did so by itself. */
+  get wasSignalled(): boolean {
+    return this.#wasAskedToEnd || this.#tree.child.signalCode !== null;
   }
 
-  /** Sends SIGTERM to all processes, and SIGKILL to those that still run after `graceMs`. */
-  async stop(graceMs: number): Promise<void> {
-    const deadlineMs = performance.now() + graceMs;
-    this.#signal("SIGTERM");
-    while (this.#signal(0) && performance.now() + lookEveryMs < deadlineMs) await Bun.sleep(lookEveryMs);
-    this.#signal("SIGKILL");
-    await this.exited;
+  interrupt(): void {
+    this.#pass("SIGINT");
+  }
+
+  /** See `ProcessTree.stop`. */
+  stop(graceMs: number): Promise<void> {
+    return this.#tree.stop(graceMs);
   }
 
   /**
-   * Removes the signal handlers and stops the watchdog shell (see `startGuard`). Call this after the child exits. Background
-   * processes that the child started keep running.
+   * Removes the signal handlers and stops the watchdog shell (see `startGuard`). Call this after the child exits. Without
+   * `stop`, background processes that the child started keep running.
    */
   close(): void {
     for (const signal of passedSignals) process.off(signal, this.#pass);
@@ -69,18 +70,6 @@ export class ProcessGroup {
       await this.#guard?.stdin.flush();
     } catch {
       // Ignore the error: somebody has killed the watchdog shell (see `startGuard`), and the child can run without it.
-    }
-  }
-
-  /**
-   * Sends a signal to the whole process group. Returns false if no process received it. Signal 0 only tests whether the
-   * group still has a process.
-   */
-  #signal(signal: NodeJS.Signals | 0): boolean {
-    try {
-      return process.kill(-this.#id, signal);
-    } catch {
-      return false;
     }
   }
 }
@@ -102,11 +91,22 @@ function ignoresHangUp(): boolean {
 function ignoreSuspension(): void {}
 
 /**
- * Starts a watchdog shell that kills the child's process group if kvraft dies, even by kill -9. The shell reads the group
- * id from a pipe, and kills the group when the pipe closes. Returns undefined if /bin/sh cannot be started.
+ * Starts a watchdog shell that kills the child's processes if kvraft dies, even by kill -9. The shell reads the child's id
+ * and `ProcessTree.mark` from a pipe. When the pipe closes, it kills the process group, and then the processes that have
+ * the mark or the session, in several rounds because they may fork meanwhile. Returns undefined if /bin/sh cannot start.
  */
 function startGuard(): Bun.Subprocess<"pipe", "ignore", "ignore"> | undefined {
-  const script = 'read group || exit; read end; kill -s KILL -- "-$group"';
+  const script = `
+    trap '' INT TERM HUP QUIT
+    read group mark || exit
+    read end
+    kill -s KILL -- "-$group"
+    [ -n "$mark" ] && cd /proc || exit
+    for round in 1 2 3 4 5; do
+      files=$(grep -lsF "$mark=" [0-9]*/environ; grep -lsE "[)] [^Z] [0-9]+ [0-9]+ $group [^)]*$" [0-9]*/stat)
+      [ -n "$files" ] || exit
+      for file in $files; do kill -s KILL "\${file%/*}"; done
+    done`;
   try {
     return Bun.spawn(["/bin/sh", "-c", script], {
       stdin: "pipe",

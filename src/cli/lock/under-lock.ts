@@ -18,7 +18,7 @@ import { decodeArgument, encodeText } from "../output/output.ts";
 import { withClient } from "../with-client.ts";
 import { ProcessGroup } from "./process-group.ts";
 
-/** The maximum time, in ms, between the SIGTERM and the SIGKILL that the child process gets when the lock is lost. */
+/** The maximum time, in ms, between the SIGTERM and the SIGKILL with which kvraft stops the command's processes. */
 const graceMsMax = 5000;
 
 export const lockFlags: readonly Flag[] = [
@@ -130,7 +130,10 @@ async function runProgram(
   const forget = context.prompt?.isForPeople ? context.onInterrupt(() => group.interrupt()) : undefined;
   try {
     const { signal } = lock;
-    if (!signal.aborted) await Promise.race([group.exited, once(signal, "abort")]);
+    const lost = signal.aborted || once(signal, "abort");
+    await Promise.race([group.exited, lost]);
+    // A shell dies of a signal at once, while its children still work. They must not run beside the next holder.
+    if (!signal.aborted && group.wasSignalled) await Promise.race([group.stop(graceMsMax), lost]);
     if (!lock.signal.aborted) return await group.exited;
     tellProblem(
       context,

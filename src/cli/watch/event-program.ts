@@ -6,9 +6,10 @@ import { cannotStart, notFound } from "../cannot-start.ts";
 import type { Encoding, Output } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { encodeText } from "../output/output.ts";
+import { ProcessTree } from "../process-tree.ts";
 import { showBytes } from "../prompt/quoting.ts";
 
-/** When the watch stops, a running --exec program gets SIGTERM, and SIGKILL after this many milliseconds. */
+/** When the watch stops, the processes of a running --exec program get SIGTERM, and SIGKILL after this many milliseconds. */
 const graceMs = 2_000;
 
 /** Runs the program of `watch --exec` once for each event. The program inherits kvraft's stdout and stderr. */
@@ -16,7 +17,7 @@ export class EventProgram {
   readonly #words: readonly string[];
   readonly #stderr: Output;
   readonly #encoding: Encoding;
-  #child: Bun.Subprocess | undefined;
+  #running: ProcessTree | undefined;
   #isStopped = false;
 
   constructor(words: readonly string[], stderr: Output, encoding: Encoding) {
@@ -47,17 +48,21 @@ export class EventProgram {
     // `watch`.
     const shownKey = encoding === "bytes" ? showBytes(key) : encodeText(key, encoding);
     try {
-      this.#child = Bun.spawn([...this.#words], {
-        stdio: [encoding === "bytes" ? value : toUtf8(encodeText(value, encoding)), "inherit", "inherit"],
-        env: { ...process.env, KVRAFT_KEY: shownKey, KVRAFT_TYPE: type, KVRAFT_REVISION: `${revision}` },
-      });
+      this.#running = new ProcessTree(
+        this.#words,
+        { KVRAFT_KEY: shownKey, KVRAFT_TYPE: type, KVRAFT_REVISION: `${revision}` },
+        encoding === "bytes" ? value : toUtf8(encodeText(value, encoding)),
+        "shared",
+      );
     } catch (error) {
       if (codeOf(error) !== "E2BIG") return cannotStart(this.#stderr, name, error);
       const why = `the key has ${key.length} bytes, which do not fit into KVRAFT_KEY`;
       this.#stderr.write(`kvraft: ${JSON.stringify(name)} did not run for revision ${revision}: ${why}\n`);
       return undefined;
     }
-    const status = await this.#child.exited;
+    const status = await this.#running.child.exited;
+    // After a signal, `stop` may follow: Ctrl-C reaches the program and kvraft at the same time.
+    if (this.#running.child.signalCode === null) this.#running = undefined;
     if (this.#isStopped) return exitStatus.done;
     if (status !== 0)
       this.#stderr.write(
@@ -66,12 +71,9 @@ export class EventProgram {
     return undefined;
   }
 
-  /** Terminates the child process, if one is running, and waits until it exits. Later calls of `run` start nothing. */
+  /** Stops the program, if it is running, with all that it has started. Later calls of `run` start nothing. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    const timer = setTimeout(() => this.#child?.kill("SIGKILL"), graceMs);
-    this.#child?.kill("SIGTERM");
-    await this.#child?.exited;
-    clearTimeout(timer);
+    await this.#running?.stop(graceMs);
   }
 }
