@@ -12,7 +12,7 @@ export interface HttpSettings {
   readonly allowWrites: boolean;
   /**
    * Additional names that the API accepts in the Host header. The API checks this header only while both authentication and
-   * TLS are off.
+   * TLS are off. A page with one of these names in its origin may use the API through a proxy.
    */
   readonly hosts: readonly string[];
   /** The maximum number of HTTP connections. */

@@ -3,17 +3,34 @@ import { canonicalHost, placeOf } from "../lib/address.ts";
 import { HttpError, quoted } from "./http-error.ts";
 import type { RequestHead } from "./wire/request-head.ts";
 
-/** Throws if a browser says that a page of another origin has made the request (cross-site request forgery). */
-export function checkOrigin({ headers }: RequestHead): void {
-  const [site, origin] = [headers.get("sec-fetch-site"), headers.get("origin")];
+/**
+ * Throws if a browser says that a page of another origin has made the request (cross-site request forgery). `names` are
+ * those of the setting `http.hosts`.
+ */
+export function checkOrigin(head: RequestHead, names: readonly string[]): void {
+  const site = head.headers.get("sec-fetch-site");
   // Browsers send Sec-Fetch-Site only to HTTPS and loopback addresses. Without that header, fall back to Origin, which
   // browsers send with every write.
-  const isOwn =
+  if (site === undefined ? hasOwnOrigin(head, names) : site === "same-origin" || site === "none") return;
+  const advice =
     site === undefined
-      ? origin === undefined || origin.replace(/^https?:\/\//, "") === headers.get("host")
-      : site === "same-origin" || site === "none";
-  if (!isOwn)
-    throw new HttpError(403, "ForeignOrigin", "Cannot answer a request from a page of another site");
+      ? "; behind a proxy, pass the header Host on, or add the page's name to http.hosts"
+      : "";
+  throw new HttpError(403, "ForeignOrigin", `Cannot answer a request from a page of another site${advice}`);
+}
+
+function hasOwnOrigin({ method, headers }: RequestHead, names: readonly string[]): boolean {
+  const origin = headers.get("origin")?.toLowerCase();
+  if (origin === undefined) return true;
+  const [, scheme, name, port] = /^(https?):\/\/(\[.*\]|[^:]+)(:\d+)?$/.exec(origin) ?? [];
+  if (name === undefined) return false;
+  const host = headers.get("host")?.toLowerCase();
+  if (host === name + (port ?? "") || host === name + (port ?? (scheme === "http" ? ":80" : ":443")))
+    return true;
+  // A proxy may have replaced Host. `names` have no ports, and a page on another port may belong to another program. Such a
+  // page cannot send the requests for which a browser first asks the server (CORS), because kvraft never agrees.
+  const needsConsent = method === "PUT" || method === "DELETE" || headers.has("kvraft-console");
+  return names.includes(name.replaceAll(/^\[|\]$/g, "")) && (port === undefined || needsConsent);
 }
 
 /**

@@ -35,6 +35,8 @@ export type LoggedIn = Grant & { readonly login: Login | undefined };
 interface ServerGateway {
   readonly connectionsMax: number;
   readonly usersAreOn: boolean;
+  /** A revision that the cluster has certainly reached. */
+  readonly revision: number;
   accept(socket: Socket, login: Login | undefined): SocketHandler;
   logIn(
     credential: Credential,

@@ -2,6 +2,7 @@ import type { KVClient } from "../client/kv-client.ts";
 import type { Status } from "../kv/result-status.ts";
 import { method } from "../rpc/method.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
+import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
 import { consoleFile } from "./console/console-files.ts";
 import { HttpError, httpErrorOf, refusalOf } from "./http-error.ts";
@@ -64,6 +65,8 @@ export class HttpServer {
 
   async #route(head: RequestHead, exchange: Exchange): Promise<HttpResponse> {
     const [host, turns, clients, admission] = [this.#host, this.#turns, this.#clients, this.#admission];
+    // Some proxies ask "OPTIONS *" to see whether the server is there.
+    if (head.path === "*") return { status: 200, headers: {}, body: "" };
     const access = { usersOn: host.gateway.usersAreOn, writesAllowed: admission.allowsWrites };
     const file = consoleFile(head, access);
     if (file !== undefined) return { status: 200, ...file };
@@ -74,6 +77,7 @@ export class HttpServer {
       head.path.length + head.query.length,
     );
     this.#checkKey(given);
+    checkNoCondition(route, head.headers);
     const bytesMax = route.body === "application/octet-stream" ? host.limits.valueBytes : jsonBytesMax;
     const body = await exchange.readBody(route.isPublic ? publicBodyBytesMax : bytesMax);
     const release = admission.reserve(route.counts ?? "requests", body.length);

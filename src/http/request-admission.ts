@@ -40,7 +40,7 @@ export class RequestAdmission {
   async admit(head: RequestHead, exchange: Exchange, isPublic: boolean): Promise<Login | undefined> {
     const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
-    if (isApi) checkOrigin(head);
+    if (isApi) checkOrigin(head, settings.hosts);
     const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.

@@ -42,6 +42,11 @@ export class Gateway {
     return this.#node()?.service.gate.isEnabled === true;
   }
 
+  /** The revision of this node's copy of the state. The cluster has reached at least this one. */
+  get revision(): number {
+    return this.#node()?.replica.machine.revision ?? 0;
+  }
+
   /**
    * Checks an HTTP client's credential, with the same throttling and audit logging as for clients of the native protocol.
    */

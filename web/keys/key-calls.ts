@@ -36,7 +36,7 @@ async function change(method: string, key: string, seen: Version | null, body: B
   try {
     await request(method, `kv/${hexKey(key)}`, { query: { encoding: "hex", ...query }, headers, body });
   } catch (error) {
-    if (!hasStatus(error, 412)) throw error;
+    if (!hasStatus(error, 412) && !(method === "DELETE" && hasStatus(error, 404))) throw error;
     const found = seen ? `The key has changed since revision ${seen.modified}` : "The key exists already";
     throw new ApiError(412, `${found}. Nothing was written.`);
   }

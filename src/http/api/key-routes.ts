@@ -2,9 +2,10 @@ import { type Comparison, compare, type KeyRecord, operations } from "../../clie
 import { KVError } from "../../client/kv-error.ts";
 import { type Bytes, concatBytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { badRequest, HttpError, quoted } from "../http-error.ts";
+import { HttpError } from "../http-error.ts";
 import { type HeaderFields, type HttpResponse, jsonResponse } from "../wire/response.ts";
 import { largeJsonResponse } from "./large-json.ts";
+import { type Tags, tagsOf } from "./preconditions.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 const ofKey = { path: "/v1/kv/{key}", headers: ["If-Match", "If-None-Match"] } as const;
@@ -92,17 +93,18 @@ async function put(call: ApiCall): Promise<HttpResponse> {
   const { client, given, body } = call;
   const key = given.key!;
   const lifetime = { ttlMs: given.ttl, lease: given.lease };
-  const conditions = conditionsOf(call);
   // This nested transaction only tests whether the key is new, because a put that creates the key must get HTTP status 201.
   // The put could return the key's previous record instead. But the servers store each result in order to answer retries,
   // and a result that contains a record may be too large to store.
-  const isNew = operations.transaction(client.transaction().if(compare.createdOf(key).is(0)).then());
+  const isNew = isMissing(call);
   try {
-    const done = await client
-      .transaction()
-      .if(...conditions)
-      .then(isNew, operations.put(key, body, lifetime))
-      .run();
+    const done = await tryConditions(call, (conditions) =>
+      client
+        .transaction()
+        .if(...conditions)
+        .then(isNew, operations.put(key, body, lifetime))
+        .run(),
+    );
     if (!done.isTrue) throw conditionFalse(done.revision);
     return written(done.revision, done.results[0].isTrue ? 201 : 200);
   } catch (error) {
@@ -110,7 +112,7 @@ async function put(call: ApiCall): Promise<HttpResponse> {
     if (
       !(error instanceof KVError && error.code === "ErrPermission") ||
       error.outcome !== "refused" ||
-      conditions.length > 0
+      isConditional(call)
     )
       throw error;
     return written(await client.put(key, body, lifetime), 200);
@@ -122,13 +124,18 @@ function written(revision: number, status: number): HttpResponse {
 }
 
 async function deleteKey(call: ApiCall): Promise<HttpResponse> {
-  const done = await call.client
-    .transaction()
-    .if(...conditionsOf(call))
-    .then(operations.delete(call.given.key!))
-    .run();
+  // A missing key gets 404 whatever the conditions say (RFC 9110, section 13.2.1). Only they need the right to read.
+  const otherwise = isConditional(call) ? [isMissing(call)] : [];
+  const done = await tryConditions(call, (conditions) =>
+    call.client
+      .transaction()
+      .if(...conditions)
+      .then(operations.delete(call.given.key!))
+      .else(...otherwise)
+      .run(),
+  );
   const { revision } = done;
-  if (!done.isTrue) throw conditionFalse(revision);
+  if (!done.isTrue) throw done.results[0]!.isTrue ? noKey(revision) : conditionFalse(revision);
   if (!done.results[0]) throw noKey(revision);
   return jsonResponse({ revision }, 200, { "Kvraft-Revision": `${revision}` });
 }
@@ -144,31 +151,35 @@ async function transaction(call: ApiCall): Promise<HttpResponse> {
   return largeJsonResponse(call, json, { "Kvraft-Revision": `${revision}` });
 }
 
-/** The revisions (ETags) in an If-Match or If-None-Match header. `*` matches any revision of an existing key. */
-type Tags = "*" | readonly number[];
-
-/** The maximum number of ETags in If-Match or If-None-Match. In a write, each becomes a condition of a transaction. */
-const tagsMax = 16;
-
-function tagsOf(headers: ApiCall["headers"], name: "If-Match" | "If-None-Match"): Tags | undefined {
-  const text = headers.get(name.toLowerCase());
-  if (text === undefined || text === "*") return text;
-  // Accept an ETag in three forms: "7", W/"7" (from a compressing proxy), and 7 (a shell has stripped the quotes).
-  const tags = text
-    .split(",", tagsMax + 1)
-    .map((tag) => Number(/^(?:W\/)?("?)(\d{1,15})\1$/.exec(tag.trim())?.[2]));
-  if (tags.length <= tagsMax && !tags.includes(Number.NaN)) return tags;
-  throw badRequest(`${name} is ${quoted(text)}, must be * or an ETag such as "7"`);
+/**
+ * Runs a write under the conditions of its request, and returns the result of the last try. A transaction cannot say "or",
+ * so each ETag of If-Match gets its own. The revision of a key only rises, so tries in rising order cannot miss it.
+ */
+async function tryConditions<Done extends { readonly isTrue: boolean }>(
+  { given, headers }: ApiCall,
+  run: (conditions: Comparison[]) => Promise<Done>,
+): Promise<Done> {
+  const modified = compare.modifiedOf(given.key!);
+  const [match, noneMatch = []] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
+  const others = noneMatch === "*" ? [modified.is(0)] : noneMatch.map(modified.isNot);
+  if (match === undefined) return run(others);
+  if (match === "*") return run([modified.isNot(0), ...others]);
+  // No ETag can match. The cluster is asked nevertheless, for the permission and the revision.
+  if (match.length === 0) return run([modified.is(0), modified.isNot(0)]);
+  for (const revision of match.slice(0, -1)) {
+    const done = await run([modified.is(revision), ...others]);
+    if (done.isTrue) return done;
+  }
+  return run([modified.is(match.at(-1)!), ...others]);
 }
 
-function conditionsOf({ given, headers }: ApiCall): Comparison[] {
-  const modified = compare.modifiedOf(given.key!);
-  const [match = [], noneMatch = []] = [tagsOf(headers, "If-Match"), tagsOf(headers, "If-None-Match")];
-  if (match.length > 1) throw badRequest("If-Match has several ETags, and a write takes only one");
-  return [
-    ...(match === "*" ? [modified.isNot(0)] : match.map(modified.is)),
-    ...(noneMatch === "*" ? [modified.is(0)] : noneMatch.map(modified.isNot)),
-  ];
+function isConditional({ headers }: ApiCall): boolean {
+  return headers.has("if-match") || headers.has("if-none-match");
+}
+
+/** Returns an operation whose result says in `isTrue` whether the key of the request is missing. */
+function isMissing({ client, given }: ApiCall) {
+  return operations.transaction(client.transaction().if(compare.createdOf(given.key!).is(0)).then());
 }
 
 function noKey(revision: number): HttpError {

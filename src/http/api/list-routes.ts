@@ -8,6 +8,7 @@ import type { HttpResponse } from "../wire/response.ts";
 import { keyAfter } from "./key-routes.ts";
 import { ListPage } from "./list-page.ts";
 import type { Given } from "./parameters.ts";
+import { pathPrefixOf } from "./path-prefix.ts";
 import type { ApiCall, Route } from "./route.ts";
 
 export const listRoutes: readonly Route[] = [
@@ -43,8 +44,10 @@ async function list(call: ApiCall): Promise<HttpResponse> {
   const { given } = call;
   if (given.separator?.length === 0)
     throw badRequest("separator is empty; give one such as /, or leave it out");
+  const path = `${pathPrefixOf(call)}/v1/kv`;
   const page = new ListPage<ScannedRecord | Bytes>(call);
   const { revision, next } = await readRange(call, page);
+  const nextQuery = next && queryOf({ ...given, revision, start: next });
   const records = page.rows.filter((row): row is ScannedRecord => !(row instanceof Uint8Array));
   const folders = page.rows.filter((row) => row instanceof Uint8Array);
   return page.response(
@@ -52,7 +55,8 @@ async function list(call: ApiCall): Promise<HttpResponse> {
       revision,
       records: records.map((row) => (given.keys ? jsonField("key", row.key) : recordJson(row.key, row))),
       folders: given.separator && folders.map((key) => jsonField("key", key)),
-      next: next && urlOf({ ...given, revision, start: next }),
+      next: nextQuery && path + nextQuery,
+      nextQuery,
     }),
     { "Kvraft-Revision": `${revision}` },
   );
@@ -98,11 +102,11 @@ function folderOf(key: Bytes, { prefix, separator }: Given): Bytes | undefined {
   return at < 0 ? undefined : new Uint8Array(key.subarray(0, at + separator!.length));
 }
 
-function urlOf({ after: _, ...given }: Given): string {
+function queryOf({ after: _, ...given }: Given): string {
   const pairs = Object.entries({ ...given, encoding: "hex" }).map(
     ([name, value]) => `${name}=${value instanceof Uint8Array ? toHex(value) : value}`,
   );
-  return `/v1/kv?${pairs.join("&")}`;
+  return `?${pairs.join("&")}`;
 }
 
 async function history(call: ApiCall): Promise<HttpResponse> {

@@ -3,11 +3,14 @@ import { type ParameterName, parameters } from "./parameters.ts";
 import type { Route } from "./route.ts";
 import { named, schemas } from "./schemas.ts";
 
-const etag = { type: "string", pattern: '^(\\*|"[0-9]{1,15}")$' };
+const etag = { type: "string", pattern: '^(\\*|(W/)?"[!#-~]*"(, ?(W/)?"[!#-~]*"){0,15})$' };
 const requestHeaders = {
-  "If-Match": { description: "The key must have this ETag. With *, the key must exist.", schema: etag },
+  "If-Match": {
+    description: "The key must have one of these ETags. With *, the key must exist.",
+    schema: etag,
+  },
   "If-None-Match": {
-    description: "The key must not have this ETag. With *, the key must not exist.",
+    description: "The key must have none of these ETags. With *, the key must not exist.",
     schema: etag,
   },
   "Last-Event-ID": {
@@ -32,9 +35,10 @@ const failures = {
   403: "The request is not allowed.",
   404: "The thing does not exist.",
   409: "The request does not fit the present data. Nothing was changed.",
-  410: "The revision is compacted.",
+  410: "The revision is compacted, or the event id is not of this cluster.",
   412: "The condition is false. Nothing was changed.",
   413: "A key, a value, the body or the result is too large.",
+  414: "The URL is too long.",
   431: "The path and the headers are too large.",
   503: "Nothing was done. The request can be sent again.",
   504: "The write may have been applied, or may still be applied.",
@@ -42,7 +46,7 @@ const failures = {
 };
 
 /** Returns the OpenAPI 3.1 description of the routes. */
-export function openApiDocument(routes: readonly Route[], version: string): object {
+export function openApiDocument(routes: readonly Route[], version: string, pathPrefix = ""): object {
   const paths: Record<string, object> = {};
   for (const route of routes)
     paths[route.path] = { ...paths[route.path], [route.method.toLowerCase()]: operationOf(route) };
@@ -53,6 +57,7 @@ export function openApiDocument(routes: readonly Route[], version: string): obje
       version,
       description: "A replicated key-value database. Every member answers every request.",
     },
+    ...(pathPrefix !== "" && { servers: [{ url: pathPrefix }] }),
     security: [{}, { token: [] }, { password: [] }],
     paths,
     components: {

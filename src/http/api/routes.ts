@@ -7,6 +7,7 @@ import { keyRoutes } from "./key-routes.ts";
 import { leaseRoutes } from "./lease-routes.ts";
 import { listRoutes } from "./list-routes.ts";
 import { openApiDocument } from "./open-api.ts";
+import { pathPrefixOf } from "./path-prefix.ts";
 import type { Route } from "./route.ts";
 import { userRoutes } from "./user-routes.ts";
 import { watchRoute } from "./watch-route.ts";
@@ -37,7 +38,10 @@ export const routes: readonly Route[] = [
     responses: { 200: "application/json" },
     isPublic: true,
     counts: "nothing",
-    answer: ({ host, turns }) => turns.run(() => jsonResponse(openApiDocument(routes, host.build.version))),
+    answer: (call) =>
+      call.turns.run(() =>
+        jsonResponse(openApiDocument(routes, call.host.build.version, pathPrefixOf(call))),
+      ),
   },
 ];
 

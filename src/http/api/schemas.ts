@@ -68,7 +68,7 @@ export const schemas = {
   Done: open({ ok: truth }),
   Revision: open({ revision: whole }),
   Record: open({}, record),
-  List: open({ revision: whole, records, more: truth }, { folders: keys, next: text }),
+  List: open({ revision: whole, records, more: truth }, { folders: keys, next: text, nextQuery: text }),
   History: open({
     versions: listOf(open({ type: oneOf("put", "delete"), revision: whole }, record)),
     more: truth,

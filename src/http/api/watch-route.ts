@@ -68,10 +68,32 @@ class EventStream {
 
   async start(): Promise<HttpResponse> {
     const before = await this.#watch.started;
+    await this.#checkPosition(before);
     this.#askForProgressLater();
     // X-Accel-Buffering tells nginx to pass each event on at once.
     const headers = { "Content-Type": "text/event-stream", "X-Accel-Buffering": "no" };
     return { status: 200, headers, body: (write) => this.#send(before, write) };
+  }
+
+  /**
+   * Throws if the client resumes after a revision that this cluster has not reached. Its id is then of another cluster, or
+   * from before a restore, and the stream would skip changes without a word.
+   */
+  async #checkPosition(before: number): Promise<void> {
+    const { client, given, headers, exchange, host } = this.#call;
+    const seen = this.#received === 0 ? before : before + 1;
+    // A stream with a `from` in the future begins with the id before `from`.
+    const isOwnStart = this.#received === 0 && before + 1 === given.from;
+    if (!headers.get("last-event-id") || isOwnStart || seen <= host.gateway.revision) return;
+    // This member may lag. A watch without `from` starts at the leader's revision, and needs no further permission.
+    const { from: _, ...keys } = given;
+    using probe = client.watch({ ...keys, signal: exchange.signal });
+    const present = await probe.started;
+    if (seen <= present) return;
+    const problem = `Last-Event-ID names revision ${seen}, and this cluster is at ${present}`;
+    const advice =
+      "the id is of another cluster, or from before a restore; read the keys again, and watch from there";
+    throw new HttpError(410, "ErrFutureRevision", `Cannot resume the watch: ${problem}; ${advice}`);
   }
 
   async #send(before: number, write: (bytes: Bytes) => Promise<void>): Promise<void> {

@@ -2,9 +2,15 @@ import type { Clock } from "../../env/clock.ts";
 import type { Socket } from "../../env/net/net.ts";
 import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../http-error.ts";
-import { bufferedBytesMax, headBytesMax, progressBytesMin, receiveMsMax } from "../http-limits.ts";
+import {
+  bufferedBytesMax,
+  headBytesMax,
+  headersMax,
+  progressBytesMin,
+  receiveMsMax,
+} from "../http-limits.ts";
 import { ByteQueue } from "./byte-queue.ts";
-import { parseChunkSize, parseRequestHead, type RequestHead } from "./request-head.ts";
+import { parseChunkSize, parseHeaders, parseRequestHead, type RequestHead } from "./request-head.ts";
 import { type HttpResponse, responseHead } from "./response.ts";
 import type { SocketStream } from "./socket-stream.ts";
 import type { TurnBudget } from "./turn-budget.ts";
@@ -62,17 +68,15 @@ export class Exchange {
   async readHead(): Promise<RequestHead> {
     if (this.#stream.input.length === 0) await this.#stream.more(this.#deadlineMs);
     // Fail early if the first bytes are not HTTP (but TLS, for example), instead of waiting for headers that never come.
-    if (!/^(\r\n?)?[A-Z]*( |$)/.test(this.#stream.input.view.toString("latin1", 0, 16)))
+    if (!/^(\r\n?)?([A-Z][A-Z_-]*)?( |$)/.test(this.#stream.input.view.toString("latin1", 0, 16)))
       throw badRequest(
         "this port speaks HTTP; check the port, and whether the URL must begin with http or https",
       );
     const text = await this.#readUntil("\r\n\r\n", headBytesMax);
-    if (text === undefined)
-      throw new HttpError(
-        431,
-        "ErrTooLarge",
-        `Cannot read the request: its head has more than ${headBytesMax} bytes`,
-      );
+    if (text === undefined) {
+      const hasFirstLine = this.#stream.input.view.subarray(2, headBytesMax).includes(lineEnd[0]!);
+      throw hasFirstLine ? tooLong(431, "head") : tooLong(414, "URL");
+    }
     this.#head = await this.#turns.run(() => parseRequestHead(text), text.length);
     this.#isRead = this.#head.bodyBytes === 0;
     return this.#head;
@@ -145,14 +149,30 @@ export class Exchange {
   }
 
   async #readChunks(body: ByteQueue, checkRoom: (bytes: number) => void): Promise<void> {
-    for (let size = -1; size !== 0; ) {
+    for (;;) {
       const line = await this.#readUntil("\r\n", chunkLineBytesMax);
-      size = await this.#turns.run(() => parseChunkSize(line ?? "a line without an end"));
+      const size = await this.#turns.run(() => parseChunkSize(line ?? "a line without an end"));
+      if (size === 0) return this.#skipTrailers(body);
       checkRoom(size);
       await this.#readInto(body, size);
       if ((await this.#readUntil("\r\n", 0)) === undefined)
-        throw badRequest("a chunk is longer than its size, or headers follow the last chunk");
+        throw badRequest("a chunk is longer than its size");
     }
+  }
+
+  /** Checks the form of the trailers, and drops them. They must not count as headers (RFC 9110, section 6.5.1). */
+  async #skipTrailers(body: ByteQueue): Promise<void> {
+    const lines: string[] = [];
+    let bytes = 0;
+    while (lines.length <= headersMax) {
+      const line = await this.#readUntil("\r\n", headBytesMax - bytes);
+      if (line === undefined) throw tooLong(431, "list of trailers");
+      if (line === "") break;
+      lines.push(line);
+      bytes += line.length;
+      this.hold(body.heldBytes + bytes);
+    }
+    if (lines.length > 0) await this.#turns.run(() => parseHeaders(lines), bytes);
   }
 
   async #readInto(body: ByteQueue, bytes: number): Promise<void> {
@@ -179,4 +199,12 @@ export class Exchange {
       from = Math.max(0, input.length - end.length);
     }
   }
+}
+
+function tooLong(status: 414 | 431, part: string): HttpError {
+  return new HttpError(
+    status,
+    "ErrTooLarge",
+    `Cannot read the request: its ${part} has more than ${headBytesMax} bytes`,
+  );
 }

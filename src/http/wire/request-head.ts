@@ -1,7 +1,8 @@
 /**
  * The head of an HTTP/1 request (RFC 9112). Ambiguous syntax is refused, to prevent request smuggling.
  *
- *     head   := method " " target " HTTP/1." ("0" | "1") CRLF (header CRLF)* CRLF
+ *     head   := method " " target " HTTP/1." digit CRLF (header CRLF)* CRLF
+ *     target := path query? | "http" "s"? "://" host path? query? | "*"
  *     header := name ":" blanks value blanks
  *
  * Example: "GET /v1/kv/a HTTP/1.1\r\nHost: db1\r\n\r\n". Strings in this file hold one byte per character (Latin-1).
@@ -15,7 +16,10 @@ export interface RequestHead {
   readonly path: string;
   /** The text after `?`. */
   readonly query: string;
-  /** The header values, by lower-case name. The values of a repeated header are joined with commas. */
+  /**
+   * The header values, by lower-case name. The values of a repeated header are joined with commas. `host` is
+   * that of the target, if the target has one.
+   */
   readonly headers: ReadonlyMap<string, string>;
   readonly bodyBytes: number | "chunked";
   /** Whether the client speaks HTTP/1.0, which has no chunked encoding. */
@@ -24,7 +28,8 @@ export interface RequestHead {
   readonly isLast: boolean;
 }
 
-const requestLine = /^([A-Z]{1,20}) (\/[!-~\x80-\xff]*) HTTP\/1\.([01])$/;
+const requestLine = /^([A-Z][A-Z_-]{0,19}) ([!-~\x80-\xff]+) HTTP\/1\.(\d)$/;
+const hostAndPort = /^(\[[\w:.%~-]+\]|[\w.~%!$&'()*+,;=-]*)(:\d*)?$/;
 const headerLine = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)$/;
 const singleHeaders = ["host", "authorization", "content-length", "transfer-encoding"];
 
@@ -32,14 +37,22 @@ const singleHeaders = ["host", "authorization", "content-length", "transfer-enco
 export function parseRequestHead(text: string): RequestHead {
   // Skip a leading empty line, which some clients send after the body of their previous request.
   const [first = "", ...lines] = text.replace(/^\r\n/, "").split("\r\n", headersMax + 2);
-  const [, method, target, minor] = requestLine.exec(first) ?? [];
-  if (method === undefined || target === undefined)
+  const [, method, given = "", minor] = requestLine.exec(first) ?? [];
+  const [, host, rest = ""] = /^https?:\/\/([^/?]+)\/?(.*)$/i.exec(given) ?? [];
+  const target = host === undefined ? given : `/${rest}`;
+  if (method === undefined || !(target.startsWith("/") || (target === "*" && method === "OPTIONS")))
     throw badRequest(`found ${quoted(first)}, wanted a line such as "GET /version HTTP/1.1"`);
   const headers = parseHeaders(lines);
   const isOld = minor === "0";
   if (!isOld && !headers.has("host")) throw badRequest("the header Host is missing");
+  // The message does not quote the host, because a URL may have a password before it.
+  if (![host, headers.get("host")].every((each = "") => hostAndPort.test(each)))
+    throw badRequest(
+      "the host in the URL or in the header Host is not a name or an address with an optional port",
+    );
+  if (host !== undefined) headers.set("host", host);
   // Refuse compressed or partial bodies, which would otherwise be stored as if they were the plain, complete value.
-  if (headers.has("content-encoding") || headers.has("content-range"))
+  if (!/^(identity)?$/i.test(headers.get("content-encoding") ?? "") || headers.has("content-range"))
     throw badRequest("Content-Encoding and Content-Range are not supported; send the whole body as it is");
   const mark = target.includes("?") ? target.indexOf("?") : target.length;
   return {
@@ -53,7 +66,8 @@ export function parseRequestHead(text: string): RequestHead {
   };
 }
 
-function parseHeaders(lines: readonly string[]): Map<string, string> {
+/** Parses the lines of a head, or the trailers after the last chunk of a body. Throws an HttpError. */
+export function parseHeaders(lines: readonly string[]): Map<string, string> {
   if (lines.length > headersMax)
     throw new HttpError(
       431,
@@ -94,7 +108,7 @@ function bodyBytesOf(headers: ReadonlyMap<string, string>, isOld: boolean): numb
 
 /** Parses the line before a chunk of a body, such as "1f", and returns the size of the chunk. Throws an HttpError. */
 export function parseChunkSize(line: string): number {
-  const [, digits] = /^([0-9a-f]{1,8})(?:;[\t -~]*)?$/i.exec(line) ?? [];
+  const [, digits] = /^0*([0-9a-f]{1,8})(?:[ \t]*;[\t -~\x80-\xff]*)?$/i.exec(line) ?? [];
   if (digits === undefined) throw badRequest(`found ${quoted(line)}, wanted the size of a chunk`);
   return Number.parseInt(digits, 16);
 }

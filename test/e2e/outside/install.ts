@@ -3,7 +3,7 @@
  * and nobody needs to be root. A program that cannot be installed fails its tests: they are never skipped.
  */
 import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 
 const installations = join(import.meta.dir, "../../../node_modules/.outside");
 
@@ -58,14 +58,11 @@ export async function installDebianPackages(...packages: string[]) {
       await runInstaller("dpkg-deb", "--extract", join(archives, name), folder);
     rmSync(join(folder, "apt"), { recursive: true });
   });
-  const libraries = new Bun.Glob("{,usr/}lib/*-linux-gnu*").scanSync({
-    cwd: root,
-    onlyFiles: false,
-    absolute: true,
-  });
+  // Some libraries are in folders of their own, which their users name by absolute paths.
+  const libraries = new Bun.Glob("**/lib*.so*").scanSync({ cwd: root, absolute: true });
   const environment = {
     PATH: `${root}/usr/sbin:${root}/usr/bin:${process.env["PATH"]}`,
-    LD_LIBRARY_PATH: [`${root}/usr/lib`, ...libraries].join(":"),
+    LD_LIBRARY_PATH: [...new Set(Array.from(libraries, (path) => dirname(path)))].join(":"),
   };
   return { root, environment };
 }
