@@ -118,3 +118,15 @@ test("an unknown host name is reported at once", async () => {
   // When the deadline interrupts the last attempt, the message names the deadline instead.
   expect(outcome.stderr).toMatch(/Cannot get: .*no\.such\.host\.invalid:5001/);
 });
+
+const inOwnNetwork = ["unshare", "--map-root-user", "--net", "--mount"];
+
+test.skipIf(Bun.spawnSync([...inOwnNetwork, "ip", "link"]).exitCode !== 0)(
+  "commands work while the first name server is silent, fails or is gone",
+  async () => {
+    const program = join(import.meta.dir, "programs/two-name-servers.ts");
+    const child = track(Bun.spawn([...inOwnNetwork, process.execPath, program], { stderr: "inherit" }));
+    expect(await child.stdout.text()).toBe("OK\n".repeat(5));
+  },
+  60_000,
+);

@@ -1,6 +1,6 @@
 import { expect, test } from "bun:test";
-import { freshMs, HostNames, lookupsMax, staleAfterMs } from "../../src/env/net/host-names.ts";
-import { hostsOf, namesToAsk } from "../../src/env/net/resolver.ts";
+import { freshMs, HostNames, lingerMs, lookupsMax, staleAfterMs } from "../../src/env/net/host-names.ts";
+import { hostsOf } from "../../src/env/net/resolver.ts";
 import { ManualClock } from "../rpc/memory-net.ts";
 
 /** A resolver whose answers a test sends. */
@@ -133,14 +133,27 @@ test("a hosts file is read as hosts(5) describes", () => {
   expect(hostsOf("", "db1")).toEqual([]);
 });
 
-test("a name is completed as resolv.conf(5) describes", () => {
-  const file = "nameserver 10.0.0.10\nsearch one.svc two.svc\noptions timeout:1 ndots:2\n";
-  expect(namesToAsk(file, "db1")).toEqual(["db1.one.svc", "db1.two.svc", "db1"]);
-  expect(namesToAsk(file, "db1.a")).toEqual(["db1.a.one.svc", "db1.a.two.svc", "db1.a"]);
-  expect(namesToAsk(file, "db1.a.b")).toEqual(["db1.a.b", "db1.a.b.one.svc", "db1.a.b.two.svc"]);
-  expect(namesToAsk("nameserver 10.0.0.10\n", "db1")).toEqual(["db1"]);
+test("a slow lookup outlives a dial that gives up, but not for long", async () => {
+  const resolver = new Resolver();
+  for (const pauseMs of [lingerMs - 1, lingerMs - 1, lingerMs]) {
+    const dial = resolver.lookUp("db.example");
+    expect(resolver.asked).toHaveLength(1);
+    resolver.clock.run(2000);
+    dial.cancel();
+    resolver.clock.run(pauseMs);
+  }
+  resolver.lookUp("db.example");
+  expect(resolver.asked).toHaveLength(2);
 });
 
-test("the last line with search domains counts", () => {
-  expect(namesToAsk("domain one\nsearch two\n", "db1")).toEqual(["db1.two", "db1"]);
+test("a host that has moved is found, although each dial gets the old address before the answer comes", async () => {
+  const resolver = new Resolver();
+  resolver.lookUp("db.example");
+  await resolver.answer("db.example", ["10.0.0.1"]);
+  resolver.clock.run(freshMs);
+  const dial = resolver.lookUp("db.example");
+  resolver.clock.run(staleAfterMs);
+  dial.cancel();
+  await resolver.answer("db.example", ["10.0.0.2"]);
+  expect([dial.told, resolver.lookUp("db.example").told]).toEqual([["10.0.0.1"], ["10.0.0.2"]]);
 });

@@ -1,4 +1,5 @@
 import type { Clock, Timer } from "../clock.ts";
+import { dnsCodeOf } from "./dns-question.ts";
 import { type Lookup, lookUpAddresses } from "./resolver.ts";
 
 /** The maximum number of concurrent DNS lookups. Any further lookup fails at once. A lookup holds a few KiB and a socket. */
@@ -7,6 +8,11 @@ export const lookupsMax = 32;
 export const freshMs = 5_000;
 /** If refreshing a cached host name takes longer than this (ms), the caller gets the stale cached addresses. */
 export const staleAfterMs = 100;
+/**
+ * A slow lookup goes on for this many ms after its last caller has left. A dial may give up before a name server answers,
+ * and the next dial then joins the lookup. If each began anew, none would ever get the answer.
+ */
+export const lingerMs = 1_000;
 
 /**
  * The addresses of `localhost`. This name needs no resolver (RFC 6761), so it also works when the resolver does not.
@@ -25,6 +31,9 @@ interface Name {
   addresses: readonly string[];
   answeredAtMs: number;
   lookup: Lookup | undefined;
+  askedAtMs: number;
+  /** Cancels `lookup` while nobody waits for it. */
+  linger: Timer | undefined;
   readonly waiting: Set<LookupDone>;
 }
 
@@ -75,8 +84,7 @@ export class HostNames {
       cancel: () => {
         name.waiting.delete(tell);
         timer?.cancel();
-        // Cancel the DNS lookup when its last caller has left, so that it does not keep the process alive.
-        if (name.waiting.size === 0) this.#cancelLookup(name);
+        if (name.waiting.size === 0) this.#abandonLookup(name);
       },
     };
   }
@@ -84,12 +92,20 @@ export class HostNames {
   #nameOf(host: string): Name {
     const known = this.#names.get(host);
     if (known !== undefined) return known;
-    const name: Name = { addresses: [], answeredAtMs: 0, lookup: undefined, waiting: new Set() };
+    const name: Name = {
+      addresses: [],
+      answeredAtMs: 0,
+      lookup: undefined,
+      askedAtMs: 0,
+      linger: undefined,
+      waiting: new Set(),
+    };
     this.#names.set(host, name);
     return name;
   }
 
   #startLookup(host: string, name: Name): void {
+    name.linger?.cancel();
     if (name.lookup !== undefined) return;
     if (this.#lookupCount >= lookupsMax) {
       this.#clock.soon(() => this.#failed(name, "ETOOMANYLOOKUPS"));
@@ -97,18 +113,28 @@ export class HostNames {
     }
     const lookup = this.#start(host);
     name.lookup = lookup;
+    name.askedAtMs = this.#clock.monotonicMs();
     this.#lookupCount++;
     const settle = (run: () => void) =>
       this.#clock.soon(() => {
         if (name.lookup !== lookup) return;
+        name.linger?.cancel();
         name.lookup = undefined;
         this.#lookupCount--;
         run();
       });
     lookup.addresses.then(
       (addresses) => settle(() => this.#answered(name, addresses)),
-      (error: unknown) => settle(() => this.#ended(name, codeOf(error))),
+      (error: unknown) => settle(() => this.#ended(name, dnsCodeOf(error))),
     );
+  }
+
+  /** Ends a lookup that nobody waits for, so that it does not keep the process alive. */
+  #abandonLookup(name: Name): void {
+    name.linger?.cancel();
+    if (name.lookup === undefined) return;
+    if (this.#clock.monotonicMs() - name.askedAtMs < staleAfterMs) this.#cancelLookup(name);
+    else name.linger = this.#clock.after(lingerMs, () => this.#cancelLookup(name));
   }
 
   #cancelLookup(name: Name): void {
@@ -137,10 +163,4 @@ export class HostNames {
     const outcome: LookupOutcome = addresses.length > 0 ? { ok: true, addresses } : { ok: false, code };
     for (const tell of [...waiting]) tell(outcome);
   }
-}
-
-/** Returns the code of `error` without the prefix `DNS_`, so `DNS_ENOTFOUND` becomes `ENOTFOUND`. */
-function codeOf(error: unknown): string {
-  if (typeof error !== "object" || error === null || !("code" in error)) return String(error);
-  return String(error.code).replace(/^DNS_/, "");
 }

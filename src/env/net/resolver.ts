@@ -1,11 +1,17 @@
-import { Resolver as DnsResolver } from "node:dns";
 import { readFileSync } from "node:fs";
+import { hostname } from "node:os";
+import { newPromise } from "../new-promise.ts";
+import { type Answer, askServer, isNoSuchHost } from "./dns-question.ts";
+import { namesToAsk, parseResolverConfig, type ResolverConfig } from "./resolver-config.ts";
 
-/** The timeout of one DNS query, in ms. The lookup fails after `attemptsMax` attempts. */
-const answerMsMax = 1500;
-const attemptsMax = 2;
-/** When a DNS lookup has its IPv4 addresses, it waits at most this many ms for the IPv6 addresses, and vice versa. */
-const otherKindMs = 50;
+/**
+ * If a name server is silent for this many ms, the next one is asked, too. The timeout of resolv.conf, 5 s by default, is
+ * longer than a dial or a whole command may take.
+ */
+const nextServerMs = 400;
+
+/** For the option `rotate`. It begins at random, so that short processes spread their questions, too. */
+let rotation = Math.floor(Math.random() * 6);
 
 /** A lookup in progress. `addresses` rejects with an error that has a `code`, such as ENOTFOUND. */
 export interface Lookup {
@@ -14,29 +20,16 @@ export interface Lookup {
 }
 
 /**
- * Resolves a host name: first in /etc/hosts, then with the DNS servers in /etc/resolv.conf. Neither file is cached.
+ * Resolves a host name: first in /etc/hosts, then as /etc/resolv.conf says. Neither file is cached.
  *
  * Avoids getaddrinfo, which runs in the same thread pool as file writes. That pool has one thread per processor, so a few
  * hanging lookups could block all disk syncs. The drawback is that further sources in nsswitch.conf, such as mDNS, are
  * ignored.
  */
 export function lookUpAddresses(host: string): Lookup {
-  const resolver = new DnsResolver({ timeout: answerMsMax, tries: attemptsMax });
-  return { addresses: addressesOf(resolver, host), cancel: () => resolver.cancel() };
-}
-
-async function addressesOf(resolver: DnsResolver, host: string): Promise<readonly string[]> {
   const listed = hostsOf(textOf("/etc/hosts"), host);
-  if (listed.length > 0) return listed;
-  let failure: unknown;
-  for (const name of namesToAsk(textOf("/etc/resolv.conf"), host))
-    try {
-      return await ask(resolver, name);
-    } catch (error) {
-      failure = error;
-      if (!isNoSuchHost(error)) break;
-    }
-  throw failure;
+  if (listed.length > 0) return { addresses: Promise.resolve(listed), cancel: () => {} };
+  return new DnsLookup(host, parseResolverConfig(textOf("/etc/resolv.conf"), process.env, hostname()));
 }
 
 /** Returns the addresses that a hosts file contains for a name. */
@@ -46,41 +39,95 @@ export function hostsOf(file: string, host: string): string[] {
   return [...new Set(lines.flatMap(([address, ...names]) => (names.includes(wanted) ? [address!] : [])))];
 }
 
-/**
- * Returns the DNS names to try for `host`, in order, using the search domains in `file` (the text of resolv.conf). Example:
- * with `search a.org`, the host `db` gives `db.a.org` and `db`, and the host `db.b` gives `db.b` and `db.b.a.org`.
- */
-export function namesToAsk(file: string, host: string): string[] {
-  const search = [...file.matchAll(/^(?:search|domain)[ \t]+(.*)$/gm)].at(-1)?.[1]?.trim() ?? "";
-  const domains = search === "" ? [] : search.split(/\s+/);
-  const dotsMin = Number(/^options[ \t].*\bndots:(\d+)/m.exec(file)?.[1] ?? 1);
-  const inDomains = domains.map((domain) => `${host}.${domain}`);
-  const dots = host.split(".").length - 1;
-  return dots >= dotsMin ? [host, ...inDomains] : [...inDomains, host];
-}
+/** One lookup by DNS: each name of the search list at each name server. After `cancel`, `addresses` never settles. */
+export class DnsLookup implements Lookup {
+  readonly addresses: Promise<readonly string[]>;
+  readonly #host: string;
+  readonly #config: ResolverConfig;
+  /** The servers for the next name. The one that has answered last comes first, so a silent one delays only one name. */
+  #servers: readonly string[] = [];
+  /** Whether an answer was taken while an earlier server still had time for its own. */
+  #hasOvertaken = false;
+  readonly #cancels: (() => void)[] = [];
 
-/** Queries IPv4 and IPv6 addresses in parallel. Succeeds if either query does, because some DNS servers answer only one. */
-function ask(resolver: DnsResolver, name: string): Promise<readonly string[]> {
-  return new Promise((resolve, reject) => {
-    const found: string[] = [];
-    const failures: unknown[] = [];
-    let openCount = 2;
-    const ended = (error: unknown, addresses: readonly string[] | undefined) => {
-      openCount--;
-      found.push(...(addresses ?? []));
-      if (addresses === undefined) failures.push(error);
-      if (openCount > 0 && found.length > 0) setTimeout(() => resolve(found), otherKindMs);
-      else if (openCount === 0 && found.length > 0) resolve(found);
-      else if (openCount === 0) reject(failures.find((failure) => !isNoSuchHost(failure)) ?? failures[0]);
+  constructor(host: string, config: ResolverConfig) {
+    this.#host = host;
+    this.#config = config;
+    this.addresses = this.#run();
+  }
+
+  cancel(): void {
+    for (const cancel of this.#cancels.splice(0)) cancel();
+  }
+
+  async #run(): Promise<readonly string[]> {
+    const { servers, options, timeoutMs } = this.#config;
+    const first = options.has("rotate") ? rotation++ % servers.length : 0;
+    const inOrder = [...servers.slice(first), ...servers.slice(0, first)];
+    let answer = await this.#search(inOrder, nextServerMs);
+    // A slow server may know a name that the next one does not know, so it gets its full time before the lookup fails.
+    if (typeof answer === "string" && this.#hasOvertaken) answer = await this.#search(inOrder, timeoutMs);
+    if (typeof answer !== "string") return answer;
+    throw Object.assign(new Error(`Cannot look up ${this.#host}: ${answer}`), { code: answer });
+  }
+
+  async #search(servers: readonly string[], patienceMs: number): Promise<Answer> {
+    this.#servers = servers;
+    let failure = "ENOTFOUND";
+    for (const name of namesToAsk(this.#config, this.#host)) {
+      // Like the C library, leave the search list when no server answers, but still try the name as it is.
+      if (["ETIMEOUT", "ECONNREFUSED"].includes(failure) && name !== this.#host) continue;
+      const answer = await this.#ask(name, patienceMs);
+      if (typeof answer !== "string") return answer;
+      if (!isNoSuchHost(answer)) failure = answer;
+    }
+    return failure;
+  }
+
+  async #ask(name: string, patienceMs: number): Promise<Answer> {
+    for (let attempt = 1; ; attempt++) {
+      const answer = await this.#askEach(name, patienceMs);
+      if (typeof answer !== "string" || isNoSuchHost(answer) || attempt >= this.#config.attempts)
+        return answer;
+    }
+  }
+
+  /** Asks the servers in turn: the next one when one has failed, or is silent for `patienceMs`. The first answer counts. */
+  #askEach(name: string, patienceMs: number): Promise<Answer> {
+    const { promise, resolve } = newPromise<Answer>();
+    const servers = this.#servers;
+    const open = new Set<number>();
+    let askedCount = 0;
+    let failure = "ETIMEOUT";
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const end = (answer: Answer) => {
+      this.cancel();
+      resolve(answer);
     };
-    resolver.resolve4(name, ended);
-    resolver.resolve6(name, ended);
-  });
-}
-
-function isNoSuchHost(error: unknown): boolean {
-  const code = error instanceof Error && "code" in error ? String(error.code) : "";
-  return code === "ENOTFOUND" || code === "ENODATA";
+    const askNext = () => {
+      clearTimeout(timer);
+      const at = askedCount++;
+      const server = servers[at]!;
+      if (askedCount < servers.length) timer = setTimeout(askNext, patienceMs);
+      open.add(at);
+      const answered = (answer: Answer) => {
+        open.delete(at);
+        if (typeof answer !== "string" || isNoSuchHost(answer)) {
+          this.#hasOvertaken ||= [...open].some((other) => other < at);
+          if (at > 0) this.#servers = [server, ...servers.filter((other) => other !== server)];
+          return end(answer);
+        }
+        // A server that has failed for this name may still answer for the next one. Keep its code, so the search goes on.
+        if (answer !== "ETIMEOUT" && (answer !== "ECONNREFUSED" || failure === "ETIMEOUT")) failure = answer;
+        if (askedCount < servers.length) askNext();
+        else if (open.size === 0) end(failure);
+      };
+      this.#cancels.push(askServer(server, name, this.#config, answered));
+    };
+    this.#cancels.push(() => clearTimeout(timer));
+    askNext();
+    return promise;
+  }
 }
 
 function textOf(path: string): string {

@@ -1,0 +1,76 @@
+import { Resolver } from "node:dns";
+import { codeOf } from "../error-code.ts";
+import type { ResolverConfig } from "./resolver-config.ts";
+
+/** When a question has its IPv4 addresses, it waits at most this many ms for the IPv6 addresses, and vice versa. */
+const otherKindMs = 50;
+
+/** The addresses of a name (at least one), or an error code such as ENOTFOUND. */
+export type Answer = readonly string[] | string;
+
+/** Whether a server has said that the name has no address. Any other code means that the server has failed. */
+export function isNoSuchHost(answer: Answer): boolean {
+  return answer === "ENOTFOUND" || answer === "ENODATA";
+}
+
+/**
+ * Asks one server once for the IPv4 and IPv6 addresses of a name. One kind is enough, because some servers answer only one.
+ * Calls `done` once and later, unless the returned function cancels the question first.
+ */
+export function askServer(
+  server: string,
+  name: string,
+  { timeoutMs, options }: ResolverConfig,
+  done: (answer: Answer) => void,
+): () => void {
+  // The runtime's resolver reads the option `use-vc` itself, and repeats a truncated answer over TCP.
+  const resolver = new Resolver({ timeout: timeoutMs, tries: 1 });
+  const unasked: ("resolve4" | "resolve6")[] = options.has("no-aaaa")
+    ? ["resolve4"]
+    : ["resolve4", "resolve6"];
+  const found: string[] = [];
+  const codes: string[] = [];
+  let openCount = unasked.length;
+  let isOver = false;
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const cancel = () => {
+    isOver = true;
+    clearTimeout(timer);
+    resolver.cancel();
+  };
+  const endAfter = (ms: number) => {
+    clearTimeout(timer);
+    timer = setTimeout(() => {
+      if (openCount > 0) codes.push("ETIMEOUT");
+      cancel();
+      done(found.length > 0 ? found : (codes.find((code) => !isNoSuchHost(code)) ?? "ENOTFOUND"));
+    }, ms);
+  };
+  const askNext = () => {
+    const kind = unasked.shift();
+    if (kind === undefined) return;
+    resolver[kind](name, (error: unknown, addresses: readonly string[] | undefined) => {
+      if (isOver) return;
+      if (error) codes.push(dnsCodeOf(error));
+      else found.push(...(addresses ?? []));
+      if (--openCount === 0) return endAfter(0);
+      if (found.length > 0) endAfter(otherKindMs);
+      askNext();
+    });
+  };
+  endAfter(timeoutMs);
+  try {
+    resolver.setServers([server]);
+    askNext();
+    if (!options.has("single-request") && !options.has("single-request-reopen")) askNext();
+  } catch (error) {
+    codes.push(dnsCodeOf(error));
+    endAfter(0);
+  }
+  return cancel;
+}
+
+/** Returns the code of `error` without the prefix `DNS_`, so `DNS_ENOTFOUND` becomes `ENOTFOUND`. */
+export function dnsCodeOf(error: unknown): string {
+  return String(codeOf(error) ?? error).replace(/^DNS_/, "");
+}
