@@ -178,3 +178,14 @@ test("variables give the settings, SIGHUP takes other files, and it turns nothin
     restart: ["tls"],
   });
 });
+
+test("an issuing CA writes its chain into each certificate, and its root can revoke it", async () => {
+  const folder = await folderWith();
+  const issuing = await (await TestCa.makeRoot(folder)).below("issuing");
+  expect(await cert(`${folder}/issuing`, "server", "db1")).toStartWith("0 wrote");
+  const verify = "verify -CAfile ca.crt -untrusted issuing/db1.crt issuing/db1.crt";
+  expect(openssl(folder, verify)).toContain(": OK");
+  expect(await cert(folder, "revoke", issuing.ca)).toStartWith("0 wrote");
+  expect(openssl(folder, "crl -in ca.crl -noout -text")).toContain("Serial Number");
+  expect(await cert(folder, "server", "*.10.0.0.1")).toStartWith("2 ");
+});

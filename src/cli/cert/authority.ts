@@ -3,7 +3,7 @@ import "reflect-metadata";
 import { createPrivateKey, KeyObject, randomBytes } from "node:crypto";
 import { isIP } from "node:net";
 import * as x509 from "@peculiar/x509";
-import { pemBlocks } from "../../env/crypto/parsed-certificate.ts";
+import { certifiedIp, pemBlocks } from "../../env/crypto/parsed-certificate.ts";
 
 /** A certificate and its private key, both as PEM text. */
 export interface KeyPair {
@@ -47,7 +47,11 @@ export async function issue(
   const { issuer, signer, keyId } = await open(ca);
   const keys = await newKeys();
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
-  const names = hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const);
+  const names = hosts.map((host) =>
+    isIP(host) === 0
+      ? ({ type: "dns", value: host } as const)
+      : ({ type: "ip", value: certifiedIp(host) } as const),
+  );
   const certificate = await x509.X509CertificateGenerator.create({
     ...{ subject: subjectOf(name), publicKey: keys.publicKey, notBefore: validity.notBefore, ...signer },
     notAfter: validity.notAfter < issuer.notAfter ? validity.notAfter : issuer.notAfter,

@@ -62,8 +62,24 @@ export class CertFolder {
     return { notBefore: new Date(Date.now() - hourMs), notAfter: new Date(Date.now() + days * 24 * hourMs) };
   }
 
-  /** Calls `sign` with the CA of the folder. Throws a KvraftError if the CA is missing or cannot sign. */
-  async withCa<T>(sign: (ca: KeyPair) => Promise<T>): Promise<T> {
+  /** Issues a certificate that lasts no longer than its chain. Its text ends with the intermediate CAs, if any. */
+  async issue(name: string, hosts: readonly string[], { notBefore, notAfter }: Validity): Promise<KeyPair> {
+    const { issue } = await loadAuthority();
+    return this.withCa(async (ca, chain) => {
+      const endMs = Math.min(notAfter.getTime(), ...chain.map(({ notAfterMs }) => notAfterMs));
+      const { cert, key } = await issue(ca, name, hosts, { notBefore, notAfter: new Date(endMs) });
+      return {
+        cert: cert + chain.flatMap(({ isRoot, x509 }) => (isRoot ? [] : x509.toString())).join(""),
+        key,
+      };
+    });
+  }
+
+  /**
+   * Calls `sign` with the CA of the folder, and with the chain that begins with that CA. Throws a KvraftError if the CA is
+   * missing or cannot sign.
+   */
+  async withCa<T>(sign: (ca: KeyPair, chain: readonly ParsedCertificate[]) => Promise<T>): Promise<T> {
     const paths = { cert: `${this.path}/${this.caName}.crt`, key: `${this.path}/${this.caName}.key` };
     const unusable = (why: string) =>
       new KvraftError("CONFIG", `Cannot sign with ${JSON.stringify(paths.cert)}: ${why}`);
@@ -74,13 +90,16 @@ export class CertFolder {
     const content = await this.#context.readFile(paths.key, pemBytesMax);
     if (content === undefined) throw unusable(`its key ${JSON.stringify(paths.key)} is missing`);
     const key = fromUtf8(content);
-    const [own] = await readCertificates(this.#context, paths.cert);
+    const [own, ...others] = await readCertificates(this.#context, paths.cert);
     if (!own!.x509.ca) throw unusable("it is no CA");
     if (own!.notAfterMs < Date.now()) throw unusable("it has expired; make a new CA in another folder");
+    const chain = [own!, ...own!.issuersAmong(others)];
+    if (chain.some(({ notAfterMs }) => notAfterMs < Date.now()))
+      throw unusable("a CA above it has expired; make a new CA in another folder");
     try {
       if (!own!.x509.checkPrivateKey(nodeCrypto().createPrivateKey(key)))
         throw unusable(`the key ${JSON.stringify(paths.key)} does not belong to it`);
-      return await sign({ cert: own!.x509.toString(), key });
+      return await sign({ cert: own!.x509.toString(), key }, chain);
     } catch (error) {
       throw error instanceof KvraftError ? error : unusable(messageOf(error));
     }

@@ -1,6 +1,6 @@
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, loadAuthority } from "./cert-folder.ts";
+import { CertFolder, daysFlag, dirFlag } from "./cert-folder.ts";
 
 const daysDefault = 730;
 
@@ -25,7 +25,6 @@ export const certClientCommand: Command = {
     }
     const folder = new CertFolder(context, call, certClientCommand);
     const validity = folder.validity(daysDefault);
-    const { issue } = await loadAuthority();
-    return folder.writePair(name, await folder.withCa((ca) => issue(ca, name, [], validity)));
+    return folder.writePair(name, await folder.issue(name, [], validity));
   },
 };

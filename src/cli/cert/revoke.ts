@@ -55,11 +55,11 @@ export const certRevokeCommand: Command = {
   },
 };
 
-/** Returns the first certificate of a file. Throws a KvraftError unless the CA has issued it to a server or a client. */
+/** Returns the first certificate of a file. Throws a KvraftError unless the CA has issued it to somebody else. */
 async function readIssued(context: Context, path: string, ca: string): Promise<string> {
-  const { x509 } = (await readCertificates(context, path))[0]!;
+  const { x509, isRoot } = (await readCertificates(context, path))[0]!;
   const refusal = (why: string) => new KvraftError("CONFIG", `Cannot revoke ${JSON.stringify(path)}: ${why}`);
-  if (x509.ca) throw refusal("it is a CA; remove it from the servers instead");
+  if (x509.ca && isRoot) throw refusal("it is a CA; remove it from the servers instead");
   if (!x509.verify(nodeCrypto().createPublicKey(ca)))
     throw refusal("another CA has signed it; check --dir and --peer");
   // Refuse a negative serial number, which RFC 5280 forbids. The X.509 library would write it into the revocation list as a

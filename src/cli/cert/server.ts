@@ -1,8 +1,9 @@
+import { isIP } from "node:net";
 import { isAnyHost, isHost } from "../../lib/address.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
-import { CertFolder, daysFlag, dirFlag, loadAuthority, peerFlag } from "./cert-folder.ts";
+import { CertFolder, daysFlag, dirFlag, peerFlag } from "./cert-folder.ts";
 
 /** The default validity of a server certificate, in days. macOS refuses more than 825. */
 const daysDefault = 730;
@@ -22,9 +23,7 @@ export const certServerCommand: Command = {
   examples: ["kvraft cert server 127.0.0.1 localhost", "kvraft cert server alpha 10.0.0.1"],
   async run(context, call) {
     const hosts = call.positionals;
-    const wrong = hosts.find(
-      (host) => !isServerName(host) && (!isHost(host.replace(/^\*\./, "")) || isAnyHost(host)),
-    );
+    const wrong = hosts.find((host) => !isServerName(host) && !isDialled(host));
     if (wrong !== undefined) {
       const wanted = "wanted a host name or an IP address that others dial, without a port";
       throw usageError(
@@ -34,11 +33,16 @@ export const certServerCommand: Command = {
     }
     const folder = new CertFolder(context, call, certServerCommand);
     const validity = folder.validity(daysDefault);
-    const { issue } = await loadAuthority();
-    const pair = await folder.withCa((ca) => issue(ca, hosts[0]!.slice(0, nameLengthMax), hosts, validity));
+    const pair = await folder.issue(hosts[0]!.slice(0, nameLengthMax), hosts, validity);
     return folder.writePair(
       hosts[0]!.replace("*", "wildcard") + (call.flags.has("peer") ? ".peer" : ""),
       pair,
     );
   },
 };
+
+/** Whether others can dial this host. A wildcard stands only for a part of a name, never of an IP address. */
+function isDialled(host: string): boolean {
+  const rest = host.replace(/^\*\./, "");
+  return isHost(rest) && !isAnyHost(rest) && (rest === host || isIP(rest) === 0);
+}

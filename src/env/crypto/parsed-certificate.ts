@@ -1,10 +1,10 @@
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { canonicalHost } from "../../lib/address.ts";
 import type { Certificate, TlsContext } from "./tls.ts";
 
 /** The object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
-const serverAuth = "1.3.6.1.5.5.7.3.1";
-const clientAuth = "1.3.6.1.5.5.7.3.2";
+const usages = { serverAuth: "1.3.6.1.5.5.7.3.1", clientAuth: "1.3.6.1.5.5.7.3.2" } as const;
 
 /** Implements `Certificate` by wrapping an `X509Certificate` of node:crypto. */
 export class ParsedCertificate implements Certificate {
@@ -37,26 +37,56 @@ export class ParsedCertificate implements Certificate {
   }
 
   get isForServers(): boolean {
-    return this.hosts.length > 0 && (this.#usages?.includes(serverAuth) ?? true);
+    return this.hosts.length > 0 && this.permits("serverAuth");
   }
 
   get isForMembers(): boolean {
-    return this.hosts.length > 0 && [serverAuth, clientAuth].every((usage) => this.#usages?.includes(usage));
+    return this.hosts.length > 0 && Object.values(usages).every((usage) => this.#usages?.includes(usage));
   }
 
-  covers(name: string): boolean {
+  covers(host: string): boolean {
     try {
-      if (isIP(name) !== 0) return this.x509.checkIP(name) !== undefined;
-      return name === this.name || this.x509.checkHost(name, { subject: "never" }) !== undefined;
+      if (isIP(host) !== 0) return this.x509.checkIP(certifiedIp(host)) !== undefined;
+      return this.x509.checkHost(host, { subject: "never", partialWildcards: false }) !== undefined;
     } catch {
       return false; // The runtime throws for a malformed name, and a peer chooses the name.
     }
+  }
+
+  permits(usage: keyof typeof usages): boolean {
+    return this.#usages?.includes(usages[usage]) ?? true;
+  }
+
+  isIssuedBy({ x509 }: ParsedCertificate): boolean {
+    return Boolean(this.x509.checkIssued(x509)) && this.x509.verify(x509.publicKey);
+  }
+
+  /** Whether the certificate is the end of its chain, because it names itself as its issuer. */
+  get isRoot(): boolean {
+    return Boolean(this.x509.checkIssued(this.x509));
+  }
+
+  /** Returns the chain above this certificate, as far as `candidates` have it. Prefers issuers that end later. */
+  issuersAmong(candidates: readonly ParsedCertificate[]): ParsedCertificate[] {
+    if (this.isRoot) return [];
+    const others = candidates.filter((candidate) => candidate !== this);
+    const [issuer] = others
+      .filter((other) => this.isIssuedBy(other))
+      .sort((a, b) => b.notAfterMs - a.notAfterMs);
+    return issuer === undefined ? [] : [issuer, ...issuer.issuersAmong(others)];
   }
 
   /** The extended key usages. Undefined if the certificate lacks that extension: TLS then permits every usage. */
   get #usages(): readonly string[] | undefined {
     return this.x509.keyUsage;
   }
+}
+
+/** Returns an IP address as a certificate can hold it: without a zone, and IPv6 only in hexadecimal groups. */
+export function certifiedIp(ip: string): string {
+  const plain = canonicalHost(ip).replace(/%.*/, "");
+  const group = (high: string, low: string) => (Number(high) * 256 + Number(low)).toString(16);
+  return plain.replace(/:(\d+)\.(\d+)\.(\d+)\.(\d+)$/, (_, a, b, c, d) => `:${group(a, b)}:${group(c, d)}`);
 }
 
 /** Returns the PEM blocks with this label, such as `CERTIFICATE`. Returns an empty array if any of them is truncated. */

@@ -16,6 +16,9 @@ export type TlsSources = { readonly [Key in Part]?: string | Bytes | undefined }
   readonly insecureSkipVerify?: boolean | undefined;
 };
 
+/** Returns why this side cannot use its certificate with these CAs above it, or undefined if it can. */
+type CheckOfOwn = (own: Certificate, issuers: readonly Certificate[]) => string | undefined;
+
 /** The maximum size of a PEM file in bytes: enough for a revocation list of 50,000 certificates. */
 export const pemBytesMax = 4 * 1024 * 1024;
 
@@ -29,7 +32,7 @@ export class TlsFiles implements ReloadableTls {
   context: TlsContext;
   /** The PEM files and TLS settings to load. A change takes effect at the next `reload`. */
   sources: TlsSources;
-  readonly #problemOf: (own: Certificate) => string | undefined;
+  readonly #problemOf: CheckOfOwn;
   readonly #listeners: (() => void)[] = [];
   #texts: Texts;
   /** A cache for `isWithdrawn`: the certificate revocation lists, decoded from PEM and concatenated. Filled on first use. */
@@ -40,7 +43,7 @@ export class TlsFiles implements ReloadableTls {
    * certificate, which runs now and whenever `reload` loads changed files. It returns an error text, or undefined to accept
    * the certificate.
    */
-  constructor(sources: TlsSources, problemOf: (own: Certificate) => string | undefined = () => undefined) {
+  constructor(sources: TlsSources, problemOf: CheckOfOwn = () => undefined) {
     this.sources = sources;
     this.#problemOf = problemOf;
     this.#texts = this.#read();
@@ -66,19 +69,27 @@ export class TlsFiles implements ReloadableTls {
   }
 
   isWithdrawn(certificate: Certificate): boolean {
-    const { x509, verifiedBy } = certificate as ParsedCertificate;
+    const leaf = certificate as ParsedCertificate;
+    const { verifiedBy } = leaf;
     if (verifiedBy === this.context) return false;
     const { ca = [], crl = [] } = this.context.options;
     const before = verifiedBy?.options;
     const hasAllCas = before?.ca?.every((block) => ca.includes(block)) === true;
     if (hasAllCas && crl.every((block) => before?.crl?.includes(block))) return false;
     const authorities = this.context.authorities as readonly ParsedCertificate[];
-    if (!authorities.some((authority) => x509.checkIssued(authority.x509))) return true;
-    // Check whether the certificate is revoked. Instead of parsing the revocation lists, search their bytes for the
-    // certificate's serial number. A false match is harmless: it only forces a reconnect.
+    // The runtime does not tell which CAs the other side has presented. So if the trusted CAs do not complete the chain,
+    // only a new handshake can check it.
+    const chain = [leaf, ...leaf.issuersAmong(authorities)];
+    if (chain.length === 1 || !chain.at(-1)!.isRoot) return true;
+    // Check whether a certificate below the root is revoked. Instead of parsing the revocation lists, search their bytes for
+    // its serial number. A false match is harmless: it only forces a reconnect.
     this.#revoked ??= Buffer.concat(crl.map((block) => Buffer.from(block.split("-----")[2]!, "base64")));
-    const digits = x509.serialNumber;
-    return this.#revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex"));
+    const revoked = this.#revoked;
+    return chain
+      .slice(0, -1)
+      .some(({ x509: { serialNumber: digits } }) =>
+        revoked.includes(Buffer.from(digits.length % 2 === 0 ? digits : `0${digits}`, "hex")),
+      );
   }
 
   #read(): Texts {
@@ -97,14 +108,25 @@ export class TlsFiles implements ReloadableTls {
 
   #contextOf({ cert, key, ca, crl }: Texts): TlsContext {
     const { clientAuth = "none", insecureSkipVerify = false } = this.sources;
-    const own = this.#ownOf(cert, key);
+    const [own, ...presented] = this.#ownOf(cert, key);
     const authorities = ca === undefined ? [] : this.#certificatesOf("ca", ca);
+    // A trusted CA that lasts longer takes the place of its presented copy.
+    const ownIssuers =
+      own?.issuersAmong([...presented, ...authorities]).filter((each) => presented.includes(each)) ?? [];
+    const problem = own && this.#problemOf(own, ownIssuers);
+    if (problem !== undefined) throw this.#unusable("cert", problem);
+    // Any CA can be the anchor of trust (RFC 5280, section 6.1.1), but by default the runtime accepts only a root.
+    // With revocation lists it needs the root anyway: it refuses an anchor whose own revocation it cannot check.
+    const isPartial =
+      crl === undefined &&
+      authorities.some((each) => !(each.issuersAmong(authorities).at(-1) ?? each).isRoot);
     const lists = crl === undefined ? undefined : this.#blocksOf("crl", crl, "X509 CRL");
     if (lists !== undefined) this.#attempt("crl", () => nodeTls().createSecureContext({ crl: lists }));
     const options: TlsContext["options"] = {
       ...(cert !== undefined && key !== undefined && { cert, key }),
       ...(ca !== undefined && { ca: pemBlocks(ca, "CERTIFICATE") }),
       ...(lists && { crl: lists }),
+      ...(isPartial && { allowPartialTrustChain: true }),
       requestCert: clientAuth !== "none",
       minVersion: "TLSv1.2",
       ciphers,
@@ -112,21 +134,20 @@ export class TlsFiles implements ReloadableTls {
       secureOptions: nodeCrypto().constants.SSL_OP_NO_TICKET,
     };
     const secureContext = this.#attempt("cert", () => nodeTls().createSecureContext(options));
-    return { options, secureContext, clientAuth, insecureSkipVerify, own, authorities };
+    return { options, secureContext, clientAuth, insecureSkipVerify, own, ownIssuers, authorities };
   }
 
-  #ownOf(cert: string | undefined, key: string | undefined): Certificate | undefined {
-    if (cert === undefined && key === undefined) return undefined;
+  /** Returns this side's certificate, and after it the other certificates of its file. */
+  #ownOf(cert: string | undefined, key: string | undefined): ParsedCertificate[] {
+    if (cert === undefined && key === undefined) return [];
     if (cert === undefined) throw this.#unusable("key", "its certificate is missing; give both");
     if (key === undefined) throw this.#unusable("cert", "its private key is missing; give both");
-    const own = this.#certificatesOf("cert", cert)[0]!;
+    const all = this.#certificatesOf("cert", cert);
     if (!key.includes("PRIVATE KEY-----") || key.includes("ENCRYPTED"))
       throw this.#unusable("key", "wanted a PEM block PRIVATE KEY without a passphrase");
-    if (!this.#attempt("key", () => own.x509.checkPrivateKey(nodeCrypto().createPrivateKey(key))))
-      throw this.#unusable("key", `it does not belong to ${this.#titleOf("cert")}`);
-    const problem = this.#problemOf(own);
-    if (problem !== undefined) throw this.#unusable("cert", problem);
-    return own;
+    if (!this.#attempt("key", () => all[0]!.x509.checkPrivateKey(nodeCrypto().createPrivateKey(key))))
+      throw this.#unusable("key", `it does not belong to ${this.titleOf("cert")}`);
+    return all;
   }
 
   #certificatesOf(part: Part, text: string): ParsedCertificate[] {
@@ -151,10 +172,11 @@ export class TlsFiles implements ReloadableTls {
   }
 
   #unusable(part: Part, why: string): KvraftError {
-    return new KvraftError("CONFIG", `Cannot use ${this.#titleOf(part)}: ${why}`);
+    return new KvraftError("CONFIG", `Cannot use ${this.titleOf(part)}: ${why}`);
   }
 
-  #titleOf(part: Part): string {
+  /** Names a file for a message. */
+  titleOf(part: Part): string {
     const path = pathOf(this.sources[part]);
     return path === undefined ? `the given ${nouns[part]}` : `the ${nouns[part]} ${JSON.stringify(path)}`;
   }

@@ -20,8 +20,10 @@ export interface Certificate {
    * ordinary client certificates without one.
    */
   readonly isForMembers: boolean;
-  /** Whether the certificate was issued for `name`, which is a host name, an IP address or a member's name. */
-  covers(name: string): boolean;
+  /** Whether a subject alternative name matches this host name or IP address. The common name never counts (RFC 9525). */
+  covers(host: string): boolean;
+  /** Whether the certificate, as that of a CA, lets the certificates below it have this extended key usage. */
+  permits(usage: "serverAuth" | "clientAuth"): boolean;
 }
 
 /** The certificates and settings for one side of a TLS connection. Immutable: a reload creates a new object. */
@@ -32,6 +34,7 @@ export interface TlsContext {
     readonly key?: string;
     readonly ca?: string[];
     readonly crl?: string[];
+    readonly allowPartialTrustChain?: true;
     readonly requestCert: boolean;
     readonly minVersion: "TLSv1.2";
     readonly ciphers: string;
@@ -44,6 +47,8 @@ export interface TlsContext {
   readonly insecureSkipVerify: boolean;
   /** Our own certificate, which is presented to the peer in the handshake. */
   readonly own: Certificate | undefined;
+  /** The CAs that are presented with `own`: its issuer, the issuer of that, and so on. */
+  readonly ownIssuers: readonly Certificate[];
   readonly authorities: readonly Certificate[];
 }
 
@@ -92,4 +97,9 @@ export function problemOfTrust(
   if (certificate === undefined)
     return files?.context.clientAuth === "required" ? "a certificate is required now" : undefined;
   return files?.isWithdrawn(certificate) ? "the certificate was revoked, or the CAs have changed" : undefined;
+}
+
+/** Whether a certificate was issued for a member's name. That is no host, so it may also stand in the common name. */
+export function isNamed(certificate: Certificate, name: string): boolean {
+  return certificate.name === name || certificate.covers(name);
 }

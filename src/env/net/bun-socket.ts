@@ -1,3 +1,4 @@
+import { isIP } from "node:net";
 import type { SocketHandler as RawHandler, Socket as RawSocket } from "bun";
 import { type Bytes, concatBytes, emptyBytes } from "../../lib/bytes.ts";
 import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
@@ -8,7 +9,12 @@ import {
   type TlsContext,
   tlsStartBytes,
 } from "../crypto/tls.ts";
-import { certificateProblemOf, handshakeFailureOf, protocolProblemOf } from "../crypto/tls-problems.ts";
+import {
+  certificateProblemOf,
+  handshakeFailureOf,
+  otherHostFailure,
+  protocolProblemOf,
+} from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
 
@@ -119,10 +125,15 @@ export class BunSocket implements Socket {
         ? isComplete && this.#raw.authorized
         : isComplete || Boolean(this.#raw.getPeerX509Certificate());
       if (!isAccepted) return done(handshakeFailureOf(error, host));
+      // Bun's own check of the host accepts a common name, and knows the host only if it is sent as the server name.
+      const x509 = this.#raw.getPeerX509Certificate();
+      if (rejectUnauthorized && !(x509 && new ParsedCertificate(x509).covers(host)))
+        return done(otherHostFailure(host));
       this.#secured(context);
       done();
     };
-    this.#upgrade(context, { serverName: host, rejectUnauthorized }, {});
+    // The server name must not be an IP address (RFC 6066, section 3). Without "", Bun would send the dialled address.
+    this.#upgrade(context, { serverName: isIP(host) === 0 ? host : "", rejectUnauthorized }, {});
   }
 
   acceptTls(context: TlsContext, rejected: (text: string) => void): void {

@@ -1,8 +1,9 @@
 import { isIP, type Socket as RawSocket } from "node:net";
 import { formatAddress } from "../../lib/address.ts";
 import type { Bytes } from "../../lib/bytes.ts";
+import { ParsedCertificate } from "../crypto/parsed-certificate.ts";
 import type { HandshakeFailure, TlsContext } from "../crypto/tls.ts";
-import { nodeTls } from "../crypto/tls-modules.ts";
+import { nodeCrypto, nodeTls } from "../crypto/tls-modules.ts";
 import { handshakeFailureOf } from "../crypto/tls-problems.ts";
 import { whyClosed } from "../error-code.ts";
 import { keepAliveMs, type Socket, type SocketHandler } from "./net.ts";
@@ -61,6 +62,11 @@ export class NodeSocket implements Socket {
       socket: this.#tcp,
       ...names,
       secureContext,
+      // Node.js's own check of the host accepts a common name.
+      checkServerIdentity: (_, { raw }) =>
+        new ParsedCertificate(new (nodeCrypto().X509Certificate)(raw)).covers(host)
+          ? undefined
+          : Object.assign(new Error("another host"), { code: "ERR_TLS_CERT_ALTNAME_INVALID" }),
       rejectUnauthorized: !insecureSkipVerify,
     });
     const failed = (error: Error) => done(handshakeFailureOf(error, host));

@@ -1,4 +1,4 @@
-import type { Certificate } from "../../env/crypto/tls.ts";
+import { type Certificate, isNamed } from "../../env/crypto/tls.ts";
 import { parseAddress } from "../../lib/address.ts";
 import type { Profile } from "../../replica/members/profile.ts";
 import { printable } from "../../rpc/printable.ts";
@@ -9,7 +9,7 @@ import { printable } from "../../rpc/printable.ts";
  */
 export function problemOfName(certificate: Certificate, member: Profile): string | undefined {
   const name = member.name ?? parseAddress(member.address)?.host ?? "";
-  if (certificate.covers(name)) return undefined;
+  if (member.name === undefined ? certificate.covers(name) : isNamed(certificate, name)) return undefined;
   return printable(
     `the certificate is for ${certificate.hosts.join(", ")}, and the member is known as ${name}; ` +
       "issue a certificate that has this name, too",

@@ -1,7 +1,6 @@
 import type { LogLevel, SecurityConfig, ServerConfig } from "../../config/config.ts";
 import type { Timer } from "../../env/clock.ts";
-import type { Certificate } from "../../env/crypto/tls.ts";
-import { problemOfTrust } from "../../env/crypto/tls.ts";
+import { type Certificate, problemOfTrust } from "../../env/crypto/tls.ts";
 import { TlsFiles } from "../../env/crypto/tls-files.ts";
 import { readGivenFile } from "../../env/disk/read-given-file.ts";
 import type { Env } from "../../env/env.ts";
@@ -15,6 +14,7 @@ import type { PortSecurity } from "../../rpc/port-guard.ts";
 import type { ConnectionInfo } from "../../service/connection-info.ts";
 import { ClusterKeyFiles, type ReadFile } from "./cluster-key-files.ts";
 import { problemOfName } from "./member-names.ts";
+import { problemAsPeer, problemOfOwn, timeOf, warningsOfHosts } from "./own-certificate.ts";
 
 /** How often the certificate and key files are checked for changes, in ms. */
 const reloadEveryMs = 1000;
@@ -63,12 +63,17 @@ export class ServerSecurity {
   ) {
     const { tls, peerTls, clusterKey, servers, me } = config;
     const { host, name } = servers[me]!;
-    const names = name === undefined ? [host] : [name, host];
-    const problemOf = (own: Certificate) => problemOfOwn(own, env.clock.wallMs());
+    const problemOf = (own: Certificate, issuers: readonly Certificate[]) =>
+      problemOfOwn(own, issuers, env.clock.wallMs());
     this.#host = host;
     this.#log = log;
     this.tls = tls && new TlsFiles(tls, problemOf);
-    const files = peerTls && new TlsFiles(peerTls, (own) => problemOf(own) ?? problemAsPeer(own, names));
+    const files =
+      peerTls &&
+      new TlsFiles(
+        peerTls,
+        (own, issuers) => problemOf(own, issuers) ?? problemAsPeer(own, issuers, host, name),
+      );
     this.#peerTls = files;
     this.#keys = clusterKey && new ClusterKeyFiles(clusterKey, readFile, () => env.random32());
     this.authenticatesPeers = peerTls !== undefined || clusterKey !== undefined;
@@ -138,7 +143,7 @@ export class ServerSecurity {
     this.#server?.each("peer", (link) => this.#drop(link, this.problemOf(link, link.hello!)));
   }
 
-  /** Returns the expiry times of the certificates in use. For a file with several CAs, returns the earliest time. */
+  /** Returns the expiry times of the certificates in use. For a file with several, returns the earliest time. */
   expiries(): { readonly use: Use; readonly notAfterMs: number }[] {
     const [clients, peers] = [this.tls?.context, this.#peerTls?.context];
     const of = (use: Use, certificates: readonly (Certificate | undefined)[] = []) => {
@@ -146,9 +151,9 @@ export class ServerSecurity {
       return times.length === 0 ? [] : [{ use, notAfterMs: Math.min(...times) }];
     };
     return [
-      ...of("tls", [clients?.own]),
+      ...of("tls", [clients?.own, ...(clients?.ownIssuers ?? [])]),
       ...of("clientCa", clients?.authorities),
-      ...of("peerTls", [peers?.own]),
+      ...of("peerTls", [peers?.own, ...(peers?.ownIssuers ?? [])]),
       ...of("peerCa", peers?.authorities),
     ];
   }
@@ -209,13 +214,11 @@ export class ServerSecurity {
     link.terminate({ cause: "refused", text });
   }
 
-  /** Warns if the certificate of `tls` lacks the host of this server. Clients may use another name, so it stays in use. */
   #warnOfOtherHost(): void {
-    if (this.tls?.context.own?.covers(this.#host) === false)
-      this.#log(
-        "warn",
-        `The certificate of tls is not for ${this.#host}: clients that dial this address refuse it`,
-      );
+    const own = this.tls?.context.own;
+    if (own === undefined) return;
+    for (const line of warningsOfHosts(own, this.#host))
+      this.#log("warn", `${line} (${this.tls!.titleOf("cert")})`);
   }
 
   #warn(serverCount: number): void {
@@ -232,27 +235,4 @@ export class ServerSecurity {
           `A certificate of ${use} is valid only until ${timeOf(notAfterMs)}; issue a new one`,
         );
   }
-}
-
-function problemOfOwn(
-  { notBeforeMs, notAfterMs, isForServers }: Certificate,
-  nowMs: number,
-): string | undefined {
-  if (nowMs > notAfterMs) return `it has expired at ${timeOf(notAfterMs)}; issue a new one`;
-  if (nowMs < notBeforeMs)
-    return `it is not valid before ${timeOf(notBeforeMs)}; check the clock of this machine`;
-  if (isForServers) return undefined;
-  return 'it is for a client, or names no host (subjectAltName); make one with "kvraft cert server"';
-}
-
-function problemAsPeer(own: Certificate, names: readonly string[]): string | undefined {
-  const advice = `make one with "kvraft cert server ${names.join(" ")}"`;
-  if (!own.isForMembers)
-    return `members dial each other, so it must list the usages serverAuth and clientAuth; ${advice}`;
-  const missing = names.find((name) => !own.covers(name));
-  return missing && `it is for ${own.hosts.join(", ")}, not for ${missing}; ${advice}`;
-}
-
-function timeOf(ms: number): string {
-  return new Date(ms).toISOString();
 }

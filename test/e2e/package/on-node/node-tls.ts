@@ -35,3 +35,32 @@ test("a client on Node.js checks the server, shows its certificate, and moves la
     server.kill("SIGKILL");
   }
 });
+
+test("a client on Node.js trusts an issuing CA, and takes no host from the common name", async () => {
+  const issue = (name: string, more: string) => {
+    const kind = `-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=${name}`;
+    execFileSync("openssl", `req -x509 ${kind} -keyout ${name}.key -out ${name}.crt ${more}`.split(" "), {
+      stdio: "ignore",
+    });
+  };
+  issue("root", "-days 9");
+  issue("issuing", "-CA root.crt -CAkey root.key");
+  issue("localhost", "-CA issuing.crt -CAkey issuing.key -addext subjectAltName=IP:127.0.0.1");
+  const [port, peerPort] = [freePort(), freePort()];
+  const own = { cert: "localhost.crt", key: "localhost.key" };
+  writeFileSync(
+    "chain.yml",
+    JSON.stringify({ me: 0, servers: [{ ip: "127.0.0.1", port, peerPort }], dataDir: "chain", tls: own }),
+  );
+  const server = spawn(process.env["SERVER_BINARY"]!, ["server", "--exit-with-stdin", "chain.yml"]);
+  try {
+    const tls = { ca: "issuing.crt" };
+    await using client = makeKVClient(`127.0.0.1:${port}`, { tls, timeoutMs: 30_000 });
+    await client.put("key", "value");
+    expect(JSON.stringify(await tryConnect(`localhost:${port}`, 30_000, tls))).toContain(
+      "is not for localhost",
+    );
+  } finally {
+    server.kill("SIGKILL");
+  }
+});
