@@ -65,7 +65,7 @@ export class ClientCore {
       checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,
     );
     const usesCertificate = options.usesCertificate ?? credentials?.tls?.().own !== undefined;
-    this.credentials = Credentials.of({ ...options, usesCertificate });
+    this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
     this.search.failsFast = options.failFast === true;

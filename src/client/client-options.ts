@@ -2,18 +2,24 @@ import type { Clock } from "../env/clock.ts";
 import type { Dialer } from "../env/net/net.ts";
 
 /**
+ * A password or a token, or a function that gives it. The client calls it for its first login, and again after each
+ * refusal. So the secret can change while the program runs.
+ */
+export type Secret = string | (() => string | Promise<string>);
+
+/**
  * How a client logs in. These options are harmless while the cluster has authentication disabled, so you can configure all
  * clients before you enable it.
  */
 export interface LoginOptions {
   /** The user name to log in with. Requires `password`. The client logs in again automatically when its login expires. */
   readonly user?: string | undefined;
-  readonly password?: string | undefined;
+  readonly password?: Secret | undefined;
   /**
    * A token from `auth.login`, used instead of `user` and `password`. Once it expires, calls reject with
-   * `ErrUnauthenticated`.
+   * `ErrUnauthenticated`, unless a function gives a new one.
    */
-  readonly token?: string | undefined;
+  readonly token?: Secret | undefined;
   /**
    * Whether to log in as the user named in the client's TLS certificate. Ignored if `user` or `token` is given. Default:
    * true if the client has a certificate.

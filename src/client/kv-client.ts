@@ -25,7 +25,7 @@ import type { CallOptions, HeldLock, PutOptions, WriteOptions } from "./call-opt
 import { ClientCore } from "./client-core.ts";
 import { clientEndsOf, getClientEnds, tryConnect } from "./client-ends.ts";
 import { attemptTimeoutMs, passwordAttemptMs, statusTimeoutMs } from "./client-limits.ts";
-import type { ClientEnv, KVClientOptions, LoginOptions, TlsOptions } from "./client-options.ts";
+import type { ClientEnv, KVClientOptions, LoginOptions, Secret, TlsOptions } from "./client-options.ts";
 import { statusOfAll } from "./cluster/cluster-status.ts";
 import { MemberCalls, type MemberChange, type MemberReference } from "./cluster/member-calls.ts";
 import type { MemberList, MemberStatus } from "./cluster/member-list.ts";
@@ -123,6 +123,7 @@ export type {
   Scan,
   ScannedRecord,
   ScanOptions,
+  Secret,
   SnapshotStream,
   Stale,
   StaleOptions,
@@ -314,7 +315,9 @@ export class KVClient extends KeyClient {
   async status(): Promise<NodeStatus[]> {
     this.#core.checkOpen("ask for the status");
     const { search, credentials, env, timeoutMs } = this.#core;
-    const needsHash = credentials?.next(env.clock.monotonicMs()).type === "password";
+    const needsHash =
+      credentials !== undefined &&
+      (credentials.next(env.clock.monotonicMs())?.type ?? "password") === "password";
     const nodes = await statusOfAll(
       search,
       Math.min(needsHash ? passwordAttemptMs : statusTimeoutMs, timeoutMs),

@@ -29,7 +29,7 @@ export interface HttpHost {
   saveBackup(snapshot: SnapshotStream, signal: AbortSignal): Promise<BackupFile>;
 }
 
-export type LoggedIn = Grant & { readonly login: Login | undefined };
+export type LoggedIn = Grant & { readonly login: Login | undefined; readonly isUnsure?: boolean };
 
 /** Lets the HTTP port connect to its own server, log users in and query peers. Implemented in server/gateway.ts. */
 interface ServerGateway {

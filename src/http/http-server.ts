@@ -4,12 +4,13 @@ import { method } from "../rpc/method.ts";
 import { type Given, parseParameters } from "./api/parameters.ts";
 import { checkNoCondition } from "./api/preconditions.ts";
 import { findRoute } from "./api/routes.ts";
+import { usersUnknown } from "./authorization.ts";
 import { consoleFile } from "./console/console-files.ts";
 import { HttpError, httpErrorOf, refusalOf } from "./http-error.ts";
 import type { HttpHost } from "./http-host.ts";
 import { jsonBytesMax, publicBodyBytesMax } from "./http-limits.ts";
 import { LocalClients } from "./local-clients.ts";
-import { RequestAdmission } from "./request-admission.ts";
+import { hasCredentials, RequestAdmission } from "./request-admission.ts";
 import type { Exchange } from "./wire/exchange.ts";
 import { HttpListener } from "./wire/http-listener.ts";
 import type { RequestHead } from "./wire/request-head.ts";
@@ -94,6 +95,9 @@ export class HttpServer {
       });
     } catch (error) {
       refusal = refusalOf(error);
+      // The credentials were not checked, because users were off on this member. The leader knows better.
+      if (refusal === "ErrUnauthenticated" && login === undefined && hasCredentials(head, exchange))
+        throw usersUnknown();
       throw error;
     } finally {
       if (route.kind !== undefined)

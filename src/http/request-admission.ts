@@ -1,6 +1,6 @@
 import type { Login } from "../kv/users/login.ts";
 import type { Credential } from "../kv/users/user-messages.ts";
-import { parseAuthorization, unauthenticated } from "./authorization.ts";
+import { parseAuthorization, unauthenticated, usersUnknown } from "./authorization.ts";
 import { checkHost, checkOrigin, isLoopback } from "./browser-guard.ts";
 import { busy, HttpError } from "./http-error.ts";
 import type { HttpHost, LoggedIn } from "./http-host.ts";
@@ -41,19 +41,22 @@ export class RequestAdmission {
     const { gateway, settings, address, tls } = this.#host;
     const isApi = head.path.startsWith("/v1/");
     if (isApi) checkOrigin(head, settings.hosts);
-    const login = isPublic ? undefined : (await this.identify(head.headers, exchange))?.login;
+    const visitor = isPublic ? undefined : await this.identify(head.headers, exchange);
+    const login = visitor?.login;
     // Check the Host header to stop DNS rebinding (a web page that reaches this server through the attacker's own domain).
     // With authentication or TLS the check is not needed, because the attacker has no password or certificate.
     if (isApi && !gateway.usersAreOn && tls === undefined)
       checkHost(head, [address.host, settings.listen.host, ...settings.hosts]);
     if (isPublic) return undefined;
     if (login === undefined && gateway.usersAreOn) {
+      if (hasCredentials(head, exchange)) throw usersUnknown();
       const text =
         "The cluster serves only its users; send a password (curl -u NAME), or a token from /v1/login";
       gateway.auditRefusal(exchange.socket.remote, text);
       throw unauthenticated(text);
     }
     if (head.method === "GET" || head.method === "HEAD" || this.allowsWrites) return login;
+    if (visitor?.isUnsure) throw usersUnknown();
     const problem = "users are off, and other machines can reach this HTTP port";
     const advice = 'turn users on with "kvraft auth enable", or set http.allowWrites to true';
     throw new HttpError(403, "WritesOff", `Cannot write: ${problem}; ${advice}`);
@@ -111,4 +114,8 @@ export class RequestAdmission {
       this.#underWay.set(kind, this.#underWay.get(kind)! - 1);
     };
   }
+}
+
+export function hasCredentials({ headers }: RequestHead, { socket }: Exchange): boolean {
+  return headers.has("authorization") || socket.certificate !== undefined;
 }

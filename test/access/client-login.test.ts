@@ -211,3 +211,54 @@ test(
     expect((await admin.duplicate().auth.status()).user).toBe("root");
   }),
 );
+
+test(
+  "a client asks its function for the password again after a refusal, and its calls, locks and watches go on",
+  withUsers(async ({ admin, as, world }) => {
+    let [password, askedCount] = [alice.password, 0];
+    const client = as({
+      user: "alice",
+      password: () => {
+        askedCount++;
+        return password;
+      },
+    });
+    const lock = await client.lock("shop/lock", { ttlMs: 10_000 });
+    const watch = client.watch({ key: "shop/tea" });
+    await watch.started;
+    const next = watch[Symbol.asyncIterator]().next();
+    expect(askedCount).toBe(1);
+    password = "first in the file";
+    await admin.users.setPassword("alice", password);
+    await client.put("shop/coffee", "1");
+    await admin.users.setPassword("alice", "first in the cluster");
+    await new Promise<void>((done) => world.clock.after(2000, done));
+    password = "first in the cluster";
+    await new Promise<void>((done) => world.clock.after(12_000, done));
+    await client.duplicate().put("shop/tea", "1");
+    expect([(await next).done, lock.signal.aborted]).toEqual([false, false]);
+    await admin.users.setPassword("alice", "never in the file");
+    expect(await errorOf(client.get("shop/tea"))).toMatchObject(noLogin);
+    expect(await errorOf(watch[Symbol.asyncIterator]().next())).toMatchObject(noLogin);
+  }),
+);
+
+test(
+  "a function that fails, hangs or gives ever new wrong secrets ends the call, and one for tokens works",
+  withUsers(async ({ admin, as }) => {
+    let count = 0;
+    for (const [password, text] of [
+      [() => Promise.reject(new Error("the vault is shut")), "the vault is shut"],
+      [() => new Promise<string>(() => {}), "has not answered in time"],
+      [() => "", "found 0 bytes"],
+      [() => `wrong ${count++}`, "the password is wrong"],
+    ] as const) {
+      const error = await errorOf(as({ user: "alice", password }).get("shop/tea"));
+      expect(error).toMatchObject({ ...noLogin, message: expect.stringContaining(text) });
+    }
+    const client = as({ token: async () => (await admin.auth.login(root.user, root.password)).token });
+    await client.put("k", "1");
+    await admin.users.setPassword(root.user, root.password);
+    await client.put("k", "2");
+  }),
+);

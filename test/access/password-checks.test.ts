@@ -56,7 +56,7 @@ test("real argon2id makes hashes that the log accepts, and checks names without 
 test("a flood of wrong passwords gets a growing delay, which holds for one user at one address", () => {
   const { clock, startsMs, attempt } = scene();
   for (let ms = 0; ms < 100_000; ms += 10) {
-    for (const guess of ["a", "b"]) attempt("ann", guess, "evil");
+    for (const guess of ["a", "b"]) attempt("ann", `${guess}${ms}`, "evil");
     clock.run(10);
   }
   const pausesMs = startsMs.slice(1).map((ms, at) => ms - startsMs[at]! - 20);
@@ -104,4 +104,16 @@ test("a flood of names from ten addresses does not keep a user at another addres
     clock.run(20);
   }
   expect(honest.verdict).toBe(true);
+});
+
+test("programs that repeat their old passwords do not lock the right one out, and cost one hash each", () => {
+  const { clock, startsMs, attempt } = scene();
+  for (let ms = 0; ms < 10_000; ms += 100) {
+    const outcomes = ["old", "older"].map((password) => attempt("ann", password, "home"));
+    clock.run(100);
+    expect(outcomes).toEqual([{ verdict: false }, { verdict: false }]);
+  }
+  const honest = attempt("ann", "right", "home");
+  clock.run(20);
+  expect([honest.verdict, startsMs.length]).toEqual([true, 3]);
 });

@@ -1,9 +1,10 @@
 import { afterAll, expect, test } from "bun:test";
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { Terminal } from "./terminal.ts";
+import { until } from "./wait.ts";
 
 afterAll(cleanUp);
 
@@ -39,4 +40,33 @@ test("a typed password gets neither onto the screen, nor into the history or a l
   expect(await single.ended()).toBe(0);
   for (const text of [terminal.shown, single.shown, readFileSync(history, "utf8"), cluster.servers[0]!.log])
     expect(text).not.toContain("hidden");
+}, 60_000);
+
+test("a watch and an election read the file of the password again, and go on", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const client = cluster.client({ timeoutMs: 20_000, user: "root", password: "old" });
+  await client.users.add("root", "old");
+  await client.users.grant("root", "admin");
+  await client.auth.enable();
+  const path = join(cluster.folder, "password");
+  writeFileSync(path, "old\n");
+  const [watch, elect] = [
+    ["watch", "key", "--from", "1"],
+    ["elect", "chief", "me", "--ttl", "3s"],
+  ].map(
+    (args) =>
+      new Terminal(["-e", cluster.address(0), "--user", "root", ...args], cluster.folder, {
+        KVRAFT_PASSWORD_FILE: path,
+      }),
+  );
+  await client.put("key", "before");
+  await watch!.see("before");
+  await until("there is a chief", async () => (await client.count({ prefix: "chief/" })) === 1);
+  writeFileSync(path, "new\n");
+  await client.users.setPassword("root", "new");
+  await Bun.sleep(4000);
+  await client.put("key", "after");
+  await watch!.see("after");
+  expect(await client.count({ prefix: "chief/" })).toBe(1);
+  for (const terminal of [watch!, elect!]) terminal.press("\x03");
 }, 60_000);

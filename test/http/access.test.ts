@@ -68,6 +68,28 @@ test("the audit log records a request without credentials", async () => {
   rmSync(folder, { recursive: true });
 });
 
+test("a member that has not applied the users yet answers the right password with 503, not with 401", async () => {
+  const world = await HttpWorld.start(3);
+  const at = world.follower;
+  const { users, auth } = world.client();
+  await world.wait(auth.status());
+  const release = world.leader!.holdTo(at);
+  await world.wait(users.add("root", "secret"));
+  await world.wait(users.grant("root", "admin"));
+  await world.wait(auth.enable());
+  const ask = () =>
+    Promise.all(
+      [
+        world.send("PUT /v1/kv/key", { ...as("root"), at, body: "1" }),
+        world.send("POST /v1/login", { at, body: '{"user": "root", "password": "secret"}' }),
+      ].map(async (request) => (await request.end()).status),
+    );
+  expect(await ask()).toEqual([503, 503]);
+  release();
+  await world.run(2000);
+  expect(await ask()).toEqual([201, 200]);
+});
+
 describe("with users", () => {
   let world: HttpWorld;
   const manage = async (line: string, body: object = {}) =>

@@ -16,7 +16,7 @@ export function endsWithLogin(
   addresses: readonly Address[],
   login: LoginOptions,
 ): ClientEnd[] {
-  const credentials = Credentials.of(login);
+  const credentials = Credentials.of(login, env.clock);
   return addresses.map((address) => {
     const end = newClientEnd(address, env);
     end.gate = credentials && new ConnectionLogin(end, credentials, env.clock);

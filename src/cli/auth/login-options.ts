@@ -1,4 +1,4 @@
-import type { LoginOptions } from "../../client/client-options.ts";
+import type { LoginOptions, Secret } from "../../client/client-options.ts";
 import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { type Bytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
@@ -15,17 +15,22 @@ export async function loginOptions(context: Context, settings: Settings): Promis
   return { user: nameArgument("user", user), password: await passwordOf(context, user) };
 }
 
-async function passwordOf(context: Context, user: string): Promise<string> {
+async function passwordOf(context: Context, user: string): Promise<Secret> {
   const { KVRAFT_PASSWORD: password, KVRAFT_PASSWORD_FILE: path } = context.environment;
   const fail = (why: string) => new KvraftError("USAGE", `Cannot log in as ${JSON.stringify(user)}: ${why}`);
   if (password && path)
     throw fail("KVRAFT_PASSWORD and KVRAFT_PASSWORD_FILE are both set; unset one of them");
   if (password) return usablePassword(password, "in KVRAFT_PASSWORD");
   if (path) {
-    const content = await context.readFile(path, passwordBytesMax + "\r\n".length);
-    if (content === undefined)
-      throw fail(`the file ${JSON.stringify(path)} of KVRAFT_PASSWORD_FILE does not exist`);
-    return passwordIn(content, `in ${JSON.stringify(path)}`);
+    const read = async () => {
+      const content = await context.readFile(path, passwordBytesMax + "\r\n".length);
+      if (content === undefined)
+        throw fail(`the file ${JSON.stringify(path)} of KVRAFT_PASSWORD_FILE does not exist`);
+      return passwordIn(content, `in ${JSON.stringify(path)}`);
+    };
+    // Read the file now, so that a fault ends the command at once. The client asks again after a refusal.
+    const unused = [await read()];
+    return () => unused.pop() ?? read();
   }
   if (!context.stdin.isTerminal)
     throw fail(

@@ -49,13 +49,17 @@ export class Auth {
     const { timeoutMs } = this.#core;
     this.#core.checkOpen(request.name);
     // Use temporary connections: logging in on a shared one would make this client's other calls run as `user`.
-    const { token, lifeMs } = await this.#core.onOwnConnections((calls) =>
-      askAboutUsers(
-        { calls, timeoutMs },
-        { ...request, write: (body) => encodeCredential(body, credential) },
-        options,
-      ),
-    );
+    const ask = () =>
+      this.#core.onOwnConnections((calls) =>
+        askAboutUsers(
+          { calls, timeoutMs },
+          { ...request, write: (body) => encodeCredential(body, credential) },
+          options,
+        ),
+      );
+    let { token, lifeMs } = await ask();
+    // A member that has not applied the users yet gives no token. The status comes only from a member that is up to date.
+    if (token === "" && (await this.status(options)).isEnabled) ({ token, lifeMs } = await ask());
     if (token !== "") return { token, lifeMs };
     throw new KVError(
       "refused",

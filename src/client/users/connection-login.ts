@@ -14,6 +14,8 @@ import { replyOf } from "../leader/call-reply.ts";
 import type { Credentials } from "./credentials.ts";
 
 const unauthenticated = statusNumber("ErrUnauthenticated");
+/** A login tries its token, its secret, and a new secret. A function may give another wrong one each time. */
+const attemptsMax = 3;
 
 /**
  * Logs in on each new connection of a `ClientEnd`. Calls wait until the login succeeds, and fail if it fails. If the server
@@ -79,11 +81,13 @@ export class ConnectionLogin implements CallGate {
   }
 
   /** Logs in. Returns undefined on success, or else the failure to pass to all calls that are waiting for the login. */
-  async #logIn(): Promise<CallResult | undefined> {
+  async #logIn(attempt = 1): Promise<CallResult | undefined> {
     const nowMs = this.#clock.monotonicMs();
     const refusal = this.#credentials.recentRefusal(nowMs);
     if (refusal !== undefined) return refusal;
+    if (this.#credentials.next(nowMs) === undefined) await this.#credentials.ask();
     const credential = this.#credentials.next(nowMs);
+    if (credential === undefined) return this.#credentials.missing;
     let connection: HelloReply | undefined;
     const write = (body: ByteWriter) => {
       connection = this.#end.helloReply;
@@ -106,9 +110,10 @@ export class ConnectionLogin implements CallGate {
     // that waits for this login gets the returned value, and would mistake `result` for the reply to its own request.
     if (reply.kind === "answer" || code === "Unreachable")
       return { ok: false, reason: "refused", wasSent: false, text: "The reply to the login cannot be read" };
-    const hasAnother =
-      code === "ErrUnauthenticated" &&
-      this.#credentials.refused(credential, result, this.#clock.monotonicMs());
-    return hasAnother ? this.#logIn() : result;
+    if (code !== "ErrUnauthenticated" || !(await this.#credentials.refused(credential, result)))
+      return result;
+    if (attempt < attemptsMax) return this.#logIn(attempt + 1);
+    this.#credentials.giveUp(result);
+    return result;
   }
 }

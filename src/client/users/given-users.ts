@@ -2,7 +2,7 @@
 import { nameBytesMax } from "../../kv/users/user-change.ts";
 import { type Credential, passwordBytesMax, tokenBytesMax } from "../../kv/users/user-messages.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
-import type { LoginOptions } from "../client-options.ts";
+import type { LoginOptions, Secret } from "../client-options.ts";
 
 export function checkName(what: "user" | "role", name: unknown): string {
   return checkText(`name of the ${what}`, name, nameBytesMax);
@@ -16,20 +16,31 @@ export function passwordCredential(user: unknown, password: unknown): Credential
   return { type: "password", user: checkName("user", user), password: checkPassword(password) };
 }
 
+/** A credential, or a function that gives the present one. */
+export type CredentialSource = Credential | (() => Promise<Credential>);
+
 export function credentialOf({
   user,
   password,
   token,
   usesCertificate,
-}: LoginOptions): Credential | undefined {
+}: LoginOptions): CredentialSource | undefined {
   const hasUser = user !== undefined || password !== undefined;
   if (hasUser && token !== undefined)
     throw new TypeError(
       "Cannot log in with a token and a password at once: give token, or user and password",
     );
-  if (hasUser) return passwordCredential(user, password);
-  if (token !== undefined) return { type: "token", token: checkText("token", token, tokenBytesMax) };
+  if (hasUser) {
+    checkName("user", user);
+    return sourceOf(password, (text) => passwordCredential(user, text));
+  }
+  if (token !== undefined)
+    return sourceOf(token, (text) => ({ type: "token", token: checkText("token", text, tokenBytesMax) }));
   return usesCertificate === true ? { type: "certificate" } : undefined;
+}
+
+function sourceOf(secret: Secret | undefined, make: (text: unknown) => Credential): CredentialSource {
+  return typeof secret === "function" ? async () => make(await secret()) : make(secret);
 }
 
 function checkText(what: string, given: unknown, bytesMax: number): string {

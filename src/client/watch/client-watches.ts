@@ -127,6 +127,8 @@ export class ClientWatches implements WatchOwner, WatchConnectionOwner {
   }
 
   denied({ code, text }: Failure): void {
+    if (code === "ErrUnauthenticated" && this.#core.credentials?.awaitsNewSecret)
+      return this.failed(`${this.#server}: ${text}`, false);
     void this.#connection?.close();
     this.#connection = undefined;
     for (const watch of this.#watches.values()) watch.finish(new KVError("refused", code, text));

@@ -1,7 +1,7 @@
 import { roleJson } from "../../client/record-json.ts";
 import type { Access } from "../../kv/users/user-change.ts";
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
-import { passwordOf, unauthenticated } from "../authorization.ts";
+import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
 import { badRequest, HttpError, quoted } from "../http-error.ts";
 import { jsonResponse } from "../wire/response.ts";
 import type { ApiCall, Route } from "./route.ts";
@@ -35,7 +35,11 @@ export const userRoutes: readonly Route[] = [
     counts: "nothing",
     answer: async (call) => {
       const { user, password } = await textsOf(call, ["user", "password"]);
-      const { token, lifeMs } = await call.admission.logIn(passwordOf(user, password), call.exchange);
+      const { token, lifeMs, isUnsure } = await call.admission.logIn(
+        passwordOf(user, password),
+        call.exchange,
+      );
+      if (isUnsure) throw usersUnknown();
       if (token === "")
         throw unauthenticated("There is no such user. Users are off, so requests need no token");
       return jsonResponse({ token, lifeMs });

@@ -27,8 +27,10 @@ export const delayMsMin = 250;
 export const delayMsMax = 30_000;
 /** The count of failed logins for a user and IP address is reset after this many ms without a failure. */
 export const failureMemoryMs = 900_000;
-/** Failed logins are tracked for at most this many (user, IP address) pairs. A pair takes up to 700 bytes. */
+/** Failed logins are tracked for at most this many (user, IP address) pairs. A pair takes up to 1,200 bytes. */
 export const failurePairsMax = 10_000;
+/** For each such pair, this many wrong passwords are remembered, so that repeating one of them counts only once. */
+export const wrongPasswordsMax = 8;
 /**
  * The audit log records at most this many refused or anonymous requests per second, and only counts the rest. This keeps an
  * attacker from filling the disk quickly.

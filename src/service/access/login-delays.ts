@@ -1,4 +1,17 @@
-import { delayMsMax, delayMsMin, failureMemoryMs, failurePairsMax, freeFailures } from "./access-limits.ts";
+import {
+  delayMsMax,
+  delayMsMin,
+  failureMemoryMs,
+  failurePairsMax,
+  freeFailures,
+  wrongPasswordsMax,
+} from "./access-limits.ts";
+
+interface Failures {
+  readonly count: number;
+  readonly atMs: number;
+  readonly digests: readonly string[];
+}
 
 /**
  * Throttles password guessing. Counts the failed logins of each (user, IP address) pair, and computes how long the pair must
@@ -6,7 +19,12 @@ import { delayMsMax, delayMsMin, failureMemoryMs, failurePairsMax, freeFailures 
  */
 export class LoginDelays {
   /** For each pair of user and IP address: how many logins have failed, and when the last one did. Oldest `atMs` first. */
-  readonly #failures = new Map<string, { readonly count: number; readonly atMs: number }>();
+  readonly #failures = new Map<string, Failures>();
+
+  /** Whether the password with this digest is one of the last that were wrong for the pair. */
+  isKnownWrong(pair: string, digest: string): boolean {
+    return this.#failures.get(pair)?.digests.includes(digest) === true;
+  }
 
   /** Returns how many ms this (user, IP address) pair must wait before its next login attempt; 0 or less for no wait. */
   waitMs(pair: string, nowMs: number): number {
@@ -15,10 +33,15 @@ export class LoginDelays {
     return atMs + Math.min(delayMsMin * 2 ** (count - freeFailures - 1), delayMsMax) - nowMs;
   }
 
-  failed(pair: string, nowMs: number): void {
-    const { count = 0, atMs = nowMs } = this.#failures.get(pair) ?? {};
+  /** Counts a failure. `digest` is that of the wrong password, or undefined if the check itself has failed. */
+  failed(pair: string, nowMs: number, digest: string | undefined): void {
+    const { count = 0, atMs = nowMs, digests = [] } = this.#failures.get(pair) ?? {};
     this.#failures.delete(pair);
-    this.#failures.set(pair, { count: nowMs - atMs > failureMemoryMs ? 1 : count + 1, atMs: nowMs });
+    this.#failures.set(pair, {
+      count: nowMs - atMs > failureMemoryMs ? 1 : count + 1,
+      atMs: nowMs,
+      digests: digests.concat(digest ?? []).slice(-wrongPasswordsMax),
+    });
     if (this.#failures.size > failurePairsMax) this.#failures.delete(this.#failures.keys().next().value!);
   }
 

@@ -33,6 +33,8 @@ export interface Origin extends Pick<Source, "remote"> {
 /** The result of a successful login. The server attaches `login` to the client's later requests. */
 export interface Admitted extends Grant {
   readonly login: Login | undefined;
+  /** True if the login is anonymous because users are off on this node, and this node may lack the newest changes. */
+  readonly isUnsure?: boolean;
 }
 
 type Verdict = Admitted | Problem;
@@ -68,7 +70,8 @@ export class Logins {
       const user = name === undefined || credential.type === "token" ? undefined : users.byName.get(name);
       const settle = (verdict: Verdict) => {
         if ("login" in verdict) return done(verdict);
-        if (user === undefined && !service.gate.isEnabled) return done(anonymous);
+        if (user === undefined && !service.gate.isEnabled)
+          return done({ ...anonymous, isUnsure: !isCurrent });
         // Log the name only if the user exists: an unknown name is often a password typed into the wrong field.
         audit?.refused({ request: "login", user: user?.name, from: origin.remote, reason: verdict.text });
         if (credential.type === "password") this.#warnOfRefusal(user, origin, verdict);
@@ -76,7 +79,7 @@ export class Logins {
       };
       if (credential.type === "token") settle(this.#byToken(credential.token));
       else if (credential.type === "certificate") settle(byCertificate(name, user));
-      else if (user === undefined && !service.gate.isEnabled) done(anonymous);
+      else if (user === undefined && !service.gate.isEnabled) done({ ...anonymous, isUnsure: !isCurrent });
       else
         this.#options.checks.check({
           ...{ name: credential.user, user, password: credential.password, host: hostOf(origin) },

@@ -2,7 +2,7 @@ import type { Clock } from "../../env/clock.ts";
 import { HmacKey } from "../../env/crypto/hmac-key.ts";
 import type { Passwords } from "../../env/crypto/passwords.ts";
 import type { User } from "../../kv/users/user-rows.ts";
-import { type Bytes, toUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, toHex, toUtf8 } from "../../lib/bytes.ts";
 import type { Problem } from "../command-limits.ts";
 import { followingLoginsMax } from "./access-limits.ts";
 import { HashQueue } from "./hash-queue.ts";
@@ -74,6 +74,12 @@ export class PasswordChecks {
     const { name, user, password, host, done } = attempt;
     const pair = `${host} ${name}`;
     const delays = user === undefined ? this.#delays.invented : this.#delays.real;
+    const hash = user?.hash || decoyHash;
+    const salt = new HmacKey(toUtf8(hash));
+    // Repeating a wrong password is no new guess. If it counted, one program with an old password would lock out all at its
+    // address. The digest depends on the stored hash, so a password that has become right is checked again.
+    const digest = toHex(salt.sign(toUtf8(password)).subarray(0, 16));
+    if (delays.isKnownWrong(pair, digest)) return done(false);
     const waitMs = delays.waitMs(pair, this.#clock.monotonicMs());
     if (waitMs > 0) {
       const text = `Too many wrong passwords for this user from this address; try again in ${Math.ceil(waitMs / 1000)} s`;
@@ -82,8 +88,6 @@ export class PasswordChecks {
     const following = this.#following.get(pair);
     if (following !== undefined)
       return following.length < followingLoginsMax ? void following.push(attempt) : done(busy);
-    const hash = user?.hash || decoyHash;
-    const salt = new HmacKey(toUtf8(hash));
     const known = user && this.#digests.get(user);
     if (known !== undefined && salt.hasSigned(toUtf8(password), known)) {
       delays.succeeded(pair);
@@ -99,7 +103,7 @@ export class PasswordChecks {
           if (isRight === true && user !== undefined) {
             this.#digests.set(user, salt.sign(toUtf8(password)));
             delays.succeeded(pair);
-          } else delays.failed(pair, this.#clock.monotonicMs());
+          } else delays.failed(pair, this.#clock.monotonicMs(), isRight === false ? digest : undefined);
           done(isRight ?? busy);
           for (const each of later) this.check(each);
         }),
