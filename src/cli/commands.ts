@@ -69,6 +69,7 @@ export async function runCommandLine(context: Context, args: readonly string[]):
   const formatted = { ...context, stderr: stderrFor(format, context.stderr) };
   try {
     const parsed = parseCommandLine(args, commands);
+    if (parsed.kind === "call") context.leaveDebugger?.(["server", "dev"].includes(parsed.command.name));
     switch (parsed.kind) {
       case "call":
         return await parsed.command.run(

@@ -1,5 +1,6 @@
 import { processArguments } from "./argument-bytes.ts";
 import { runCommandLine } from "./commands.ts";
+import { leaveDebugger } from "./debugger.ts";
 import { exitStatus, statusWithoutOutput } from "./exit-status.ts";
 import { processContext } from "./process-context.ts";
 import { keepTerminalModesAtExit } from "./terminal-modes.ts";
@@ -39,7 +40,10 @@ export function runProgram(): void {
 
   // Avoid a top-level `await`: while one is pending, an uncaught exception (a failed assertion) would not stop the server.
   // Set `exitCode` instead of calling `process.exit`, which would lose buffered output.
-  void runCommandLine({ ...context, onInterrupt }, processArguments(process.argv.slice(2))).then((result) => {
+  void runCommandLine(
+    { ...context, onInterrupt, ...(Bun.isStandaloneExecutable && { leaveDebugger }) },
+    processArguments(process.argv.slice(2)),
+  ).then((result) => {
     status = result;
     process.exitCode = isOutputLost ? statusWithoutOutput(status) : status;
     // After a signal, exit explicitly: an interrupted `kvraft import` may still read stdin, which keeps the process alive.

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
+import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
 
 // Goal: the files that configure Bun have no effect on the binary. Otherwise the owner of a folder could run code as each
@@ -48,4 +49,27 @@ test("kvraft repl takes the configuration of a client as its argument", async ()
   expect(await cluster.client().get("a")).toBe("1");
   const twice = await kvraft(["repl", "config/client.yml", "-c", "other.yml"], { cwd });
   expect(twice).toMatchObject({ stderr: expect.stringContaining("repl takes one configuration"), code: 2 });
+});
+
+test.each(["BUN_INSPECT", "BUN_INSPECT_CONNECT_TO"])(
+  "a server does not run under a debugger: %s",
+  async (name) => {
+    using editor = Bun.listen({ hostname: "127.0.0.1", port: 0, socket: { data() {} } });
+    await using cluster = new Cluster({ nodes: 1 });
+    const env = { [name]: name === "BUN_INSPECT" ? "127.0.0.1:0" : `tcp://127.0.0.1:${editor.port}` };
+    const outcome = await kvraft(["server", cluster.servers[0]!.configPath], { env, timeoutMs: 10_000 });
+    expect(outcome).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining(`; unset ${name}\n`),
+    });
+  },
+);
+
+test("a client closes the port of the debugger, and does its work", async () => {
+  await using cluster = await Cluster.start({ nodes: 1 });
+  const [port] = freePorts(1);
+  const listens = `grep -ci ':${port!.toString(16).padStart(4, "0")} 00000000:0000 0A' /proc/net/tcp; true`;
+  const args = ["-e", cluster.address(0), "lock", "l", "--", "sh", "-c", listens];
+  const outcome = await kvraft(args, { env: { BUN_INSPECT: `127.0.0.1:${port}` } });
+  expect(outcome).toMatchObject({ code: 0, stdout: "0\n" });
 });
