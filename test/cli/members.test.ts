@@ -60,6 +60,14 @@ const byAddress = (number: number) => ({
 });
 
 describe("member add", () => {
+  test.each(["localhost:5004", "[::ffff:127.0.0.1]:5004"])(
+    "finds a member under another name of its address: %s",
+    async (name) => {
+      const { status, out } = await worldWithLearner(0).run("member", "add", name);
+      expect({ status, out }).toEqual({ status: 0, out: `127.0.0.1:5004 is a voter now (${id4})\n` });
+    },
+  );
+
   test("waits until the learner has caught up, shows the progress, and makes it a voter", async () => {
     const world = worldWithLearner(4000);
     world.stderr.isTerminal = true;
@@ -248,7 +256,7 @@ describe("member replace", () => {
         "has no member with this id, address or name, and has not removed one recently",
       ],
       [
-        "localhost:5003=127.0.0.1:5004",
+        "elsewhere:5003=127.0.0.1:5004",
         "has no member with this id, address or name, and has not removed one recently",
       ],
       ["127.0.0.1:5003=127.0.0.1:5003", "OLD and NEW are the same node"],

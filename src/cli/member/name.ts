@@ -1,5 +1,5 @@
 import type { MemberList, MemberStatus, RemovedNode } from "../../client/cluster/member-list.ts";
-import { formatAddress, parseAddress } from "../../lib/address.ts";
+import { formatAddress, parseAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { isServerName } from "../../lib/server-name.ts";
 import { titleOf } from "../../replica/members/profile.ts";
@@ -55,7 +55,7 @@ export function findNode({ members, removed }: MemberList, name: MemberName): Fo
   const [member] = found;
   if (member !== undefined) {
     const { nodeId, address } = member;
-    const reference = { nodeId, address: name === address ? address : "" };
+    const reference = { nodeId, address: isAt(member, name) ? address : "" };
     return { nodeId, address, title: titleOf(member), member, reference };
   }
   const gone = removed.findLast((node) => isNamed(node, name));
@@ -65,7 +65,12 @@ export function findNode({ members, removed }: MemberList, name: MemberName): Fo
 }
 
 function isNamed(node: RemovedNode, name: MemberName): boolean {
-  return [node.nodeId, node.address, node.name].includes(name);
+  return [node.nodeId, node.name].includes(name) || isAt(node, name);
+}
+
+function isAt(node: RemovedNode, name: MemberName): boolean {
+  const [known, given] = [node.address, name].map(parseAddress);
+  return known !== undefined && given !== undefined && placeOf(known) === placeOf(given);
 }
 
 /** Returns the error for a name that belongs to no member. `action` is what the user wanted to do, such as `promote`. */
