@@ -6,8 +6,7 @@ import { readFileSync } from "node:fs";
  */
 export function descriptorLimit(): number | undefined {
   try {
-    const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
-    if (soft !== undefined) return Number(soft);
+    return softLimit();
   } catch {
     // Without /proc, fall back to `ulimit` in a child shell, which inherits the limits of this process.
   }
@@ -18,4 +17,11 @@ export function descriptorLimit(): number | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Reads the present limit from /proc. Throws if that is not possible. */
+export function softLimit(): number {
+  const [, soft] = /^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8")) ?? [];
+  if (soft === undefined) throw new Error("/proc/self/limits has no limit of open files");
+  return Number(soft);
 }

@@ -18,6 +18,8 @@ export interface Env {
   readonly workers: Workers;
   /** The maximum number of file descriptors that this process may open. Undefined if unknown. */
   readonly descriptorsMax?: number | undefined;
+  /** Returns how many more file descriptors this process may open now. Undefined if unknown. */
+  readonly freeDescriptors?: () => number | undefined;
   /** These three functions report resource use, for metrics and logging only. The simulator omits them. */
   readonly usage?: () => ProcessUsage;
   readonly freeDiskBytes?: (folder: string) => number | undefined;

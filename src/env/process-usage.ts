@@ -1,5 +1,7 @@
 import { readdirSync, statfs, statfsSync, statSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
+import { softLimit } from "./descriptor-limit.ts";
+import { codeOf } from "./error-code.ts";
 
 /** The resource usage and limits of this process. A field is undefined if the operating system does not report it. */
 export interface ProcessUsage {
@@ -27,20 +29,38 @@ export function processUsage(): ProcessUsage {
     residentBytes: memory?.rss,
     heapBytes: memory?.heapUsed,
     memoryBytesMax: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
-    // Since Linux 6.2, the size of this folder is the number of open descriptors. If it is 0, list the folder (slower).
-    descriptors: unlessItFails(() => statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length),
+    descriptors: unlessItFails(openDescriptors),
   };
+}
+
+/** Returns how many more file descriptors this process may open now. Undefined if the system does not say. */
+export function freeDescriptors(): number | undefined {
+  try {
+    return softLimit() - openDescriptors();
+  } catch (error) {
+    return ["EMFILE", "ENFILE"].includes(codeOf(error) ?? "") ? 0 : undefined;
+  }
+}
+
+function openDescriptors(): number {
+  // Since Linux 6.2, the size of this folder is the number of open descriptors. If it is 0, list the folder (slower).
+  return statSync("/proc/self/fd").size || readdirSync("/proc/self/fd").length;
 }
 
 /** Returns the free bytes of the file system that holds `folder`. The call may block while that file system hangs. */
 export function freeDiskBytes(folder: string): number | undefined {
   const system = unlessItFails(() => statfsSync(folder));
-  return system && system.bavail * system.bsize;
+  return system && freeBytesOf(system);
 }
 
 /** Does the same as `freeDiskBytes` in the thread pool, so that a hanging file system does not block the event loop. */
 export function measureFreeDiskBytes(folder: string, done: (bytes: number | undefined) => void): void {
-  statfs(folder, (error, system) => done(error ? undefined : system.bavail * system.bsize));
+  statfs(folder, (error, system) => done(error ? undefined : freeBytesOf(system)));
+}
+
+/** statfs(2) counts blocks in units of `frsize`. `bsize` is only the best size of a transfer: 1 MiB on virtiofs. */
+export function freeBytesOf(system: { bavail: number; bsize: number; frsize?: number }): number {
+  return system.bavail * (system.frsize || system.bsize);
 }
 
 function unlessItFails<T>(read: () => T): T | undefined {

@@ -4,7 +4,7 @@ import { descriptorLimit } from "./descriptor-limit.ts";
 import { BunDisk } from "./disk/bun-disk.ts";
 import type { Env } from "./env.ts";
 import { BunNet } from "./net/bun-net.ts";
-import { freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
+import { freeDescriptors, freeDiskBytes, measureFreeDiskBytes, processUsage } from "./process-usage.ts";
 import { SqliteTables } from "./tables/sqlite-tables.ts";
 
 /** The file that a worker runs: the binary, or `main.ts` when kvraft runs from source. */
@@ -21,6 +21,7 @@ export function realEnv(): Env {
     tables: new SqliteTables(),
     workers: new BunWorkers(workerProgram),
     descriptorsMax: descriptorLimit(),
+    freeDescriptors,
     usage: processUsage,
     freeDiskBytes,
     measureFreeDiskBytes,

@@ -167,33 +167,38 @@ export class Replica {
       report: (line) => options.log("info", line),
       failed: options.failed,
     });
-    this.log = this.#openLog();
-    this.machine = this.#openMachine();
-    this.raft = this.#makeRaft();
-    this.members = new KnownMembers({
-      ...{ nodeId: identity.nodeId, dataDir: config.dataDir, raft: this.raft, machine: this.machine },
-      addresses: () => this.addresses,
-    });
-    this.driver = this.#makeDriver();
-    this.boots = this.#makeBoots();
-    this.time = this.#makeTime();
-    this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
-    this.level = this.#makeLevel();
-    this.quota = new Quota({
-      ...{ clock: env.clock, limits: config.limits, log: options.log },
-      ...{ store: this.store, persister: this.log, driver: this.driver },
-    });
-    this.history = new HistoryCompaction({
-      ...{ clock: env.clock, history: config.history, quota: this.quota },
-      ...{ machine: this.machine, raft: this.raft, driver: this.driver, time: this.time },
-      log: (line) => options.log("error", line),
-    });
-    this.freshness = this.#makeFreshness();
-    this.#snapshotFetch = this.#makeSnapshotFetch();
-    this.#corruptionCheck = this.#makeCorruptionCheck();
-    this.addresses = this.#makeAddresses();
-    this.peers = this.#makePeers();
-    if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
+    try {
+      this.log = folder.openLog(identity, this.store.applied);
+      this.machine = this.#openMachine();
+      this.raft = this.#makeRaft();
+      this.members = new KnownMembers({
+        ...{ nodeId: identity.nodeId, dataDir: config.dataDir, raft: this.raft, machine: this.machine },
+        addresses: () => this.addresses,
+      });
+      this.driver = this.#makeDriver();
+      this.boots = this.#makeBoots();
+      this.time = this.#makeTime();
+      this.expiry = new Expiry({ machine: this.machine, driver: this.driver, time: this.time });
+      this.level = this.#makeLevel();
+      this.quota = new Quota({
+        ...{ clock: env.clock, limits: config.limits, log: options.log },
+        ...{ store: this.store, persister: this.log, driver: this.driver },
+      });
+      this.history = new HistoryCompaction({
+        ...{ clock: env.clock, history: config.history, quota: this.quota },
+        ...{ machine: this.machine, raft: this.raft, driver: this.driver, time: this.time },
+        log: (line) => options.log("error", line),
+      });
+      this.freshness = this.#makeFreshness();
+      this.#snapshotFetch = this.#makeSnapshotFetch();
+      this.#corruptionCheck = this.#makeCorruptionCheck();
+      this.addresses = this.#makeAddresses();
+      this.peers = this.#makePeers();
+      if (this.members.isRemoved(identity.nodeId)) this.#wasRemoved("its own log says so");
+    } catch (error) {
+      this.#abandon();
+      throw error;
+    }
   }
 
   /**
@@ -303,24 +308,19 @@ export class Replica {
     return this.peers.close();
   }
 
-  #openLog(): Persister {
-    try {
-      return this.#options.folder.openLog(this.identity, this.store.applied);
-    } catch (error) {
-      this.store.close();
-      throw error;
-    }
+  /** Stops the parts that a failed constructor has already made. */
+  #abandon(): void {
+    this.driver?.stop();
+    this.#snapshotFetch?.stop();
+    this.addresses?.stop();
+    void this.peers?.close();
+    this.store.close();
   }
 
   #openMachine(): StateMachine {
-    try {
-      followStore(this.log, this.store);
-      checkApplied(this.log, this.store, this.#options.config.dataDir);
-      return new StateMachine(this.store, this.store.applied.index, this.#options.level);
-    } catch (error) {
-      this.store.close();
-      throw error;
-    }
+    followStore(this.log, this.store);
+    checkApplied(this.log, this.store, this.#options.config.dataDir);
+    return new StateMachine(this.store, this.store.applied.index, this.#options.level);
   }
 
   #makeRaft(): Raft {

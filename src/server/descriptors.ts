@@ -4,6 +4,7 @@
  */
 import type { ServerConfig } from "../config/config.ts";
 import { httpConnectionsMin } from "../config/http-settings.ts";
+import type { Env } from "../env/env.ts";
 import { openTablesMaxOf } from "../env/tables/open-tables.ts";
 import { KvraftError } from "../lib/error.ts";
 import {
@@ -136,4 +137,18 @@ export function problemOfDescriptors({ limit, others, http }: Descriptors): stri
     'raise the limit, with "ulimit -n 65536" in the shell that starts it, LimitNOFILE=65536 in its systemd unit, or ' +
     '"--ulimit nofile=65536" of its container'
   );
+}
+
+/**
+ * A backup takes descriptors for a flush of the store, and a download also for a thread and its file. The server ends if the
+ * flush or the thread finds none, so a backup begins only while this many are free.
+ */
+const backupDescriptors = 16;
+
+/** Returns why a backup must not begin now, or undefined if it may. */
+export function problemOfBackup({ freeDescriptors }: Pick<Env, "freeDescriptors">): string | undefined {
+  const free = freeDescriptors?.() ?? backupDescriptors;
+  if (free >= backupDescriptors) return undefined;
+  const found = `the server may open only ${Math.max(0, free)} more files, ${backupDescriptors} are wanted`;
+  return `Cannot begin the backup: ${found}; raise its limit of open files (ulimit -n), or use another member`;
 }

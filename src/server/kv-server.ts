@@ -173,26 +173,25 @@ export class KVServer {
       if (identity.state === "formed" || identity.state === "joined") this.#startNode(identity, join);
       else if (join === undefined) this.#form();
       else this.#join(join);
+      this.#watchFolder();
+      const { version } = packageJson;
+      this.monitor = new Monitor({
+        ...{ env, config, version, ports: this.#ports },
+        node: () => this.#node,
+        isStopping: () => this.#isStopping,
+        certificates: () => security.expiries(),
+      });
+      security.start({
+        members: () => this.#node?.replica.members.inForce.list ?? [],
+        each: (role, visit) => this.#ports.each(role, visit),
+      });
+      const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
+      const node = `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`;
+      log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
     } catch (error) {
-      void this.#ports.close();
-      folder.close(false);
+      this.#abandon();
       throw error;
     }
-    this.#watchFolder();
-    const { version } = packageJson;
-    this.monitor = new Monitor({
-      ...{ env, config, version, ports: this.#ports },
-      node: () => this.#node,
-      isStopping: () => this.#isStopping,
-      certificates: () => security.expiries(),
-    });
-    security.start({
-      members: () => this.#node?.replica.members.inForce.list ?? [],
-      each: (role, visit) => this.#ports.each(role, visit),
-    });
-    const name = this.address.name === undefined ? "" : ` (${this.address.name})`;
-    const node = `node ${folder.identity.nodeId}${name} ${describePorts(this.#config)}`;
-    log("info", `kvraft ${version}, level ${level}: ${node}; ${describeLimits(env, config)}`);
   }
 
   /** The entry of this server in the list of servers. */
@@ -276,7 +275,6 @@ export class KVServer {
       ...(join && { join }),
       prng: new Prng(seed),
       audit: this.#audit,
-      // Read the file before the node starts. A failure in the middle of its start would leave a part of it running.
       resetMark: readResetMark(this.#env, this.#config.dataDir),
       eachClient: (visit) => this.#ports.each("client", visit),
       log: this.#log,
@@ -497,6 +495,19 @@ export class KVServer {
       if (gone === undefined) this.#watchFolder();
       else this.#fail(gone);
     });
+  }
+
+  /** Ends all that a failed start has begun. The caller gets no server, so nobody else could stop it. */
+  #abandon(): void {
+    this.#isStopping = true;
+    this.#ignoresFrames = true;
+    this.#folderWatch?.cancel();
+    this.security.stop();
+    this.#formation?.stop();
+    this.#joining?.stop();
+    this.#node?.abandon();
+    void this.#ports.close();
+    this.#folder.close(false);
   }
 
   /** Stops the server after a fatal error. Nothing more is written to the data folder. */

@@ -23,6 +23,7 @@ import { Replies } from "../service/replies.ts";
 import { RequestMeter } from "../service/request-meter.ts";
 import { SnapshotRequests } from "../service/snapshot-requests.ts";
 import { WatchRequests } from "../service/watch/watch-requests.ts";
+import { problemOfBackup } from "./descriptors.ts";
 import { GarbagePacer } from "./garbage-pacer.ts";
 import { ClusterWatch } from "./monitor/cluster-watch.ts";
 import { ageProblemOf } from "./monitor/health-checks.ts";
@@ -114,6 +115,7 @@ export class Node {
       replies,
       level: () => machine.level,
       logBytes: () => log.bytes,
+      problemOfBackup: () => problemOfBackup(env),
     });
     this.#memberRequests = new MemberRequests({
       ...{ clusterId: identity.clusterId, nodeId: identity.nodeId },
@@ -144,8 +146,13 @@ export class Node {
       others: () => replica.addresses.clientAddresses,
       ...{ log: options.log, failed: options.failed },
     });
-    this.#ownAddress.check(members.inForce.list);
-    this.#expire();
+    try {
+      this.#ownAddress.check(members.inForce.list);
+      this.#expire();
+    } catch (error) {
+      this.abandon();
+      throw error;
+    }
   }
 
   /** Tells the services that a connection is closed. `isInOrder` is true when the other side has closed it normally. */
@@ -169,6 +176,13 @@ export class Node {
     this.#lostLeadership();
     this.#dirty.flush();
     this.replica.stop();
+  }
+
+  /** Stops the node of a server whose start has failed, and closes its store and its connections. */
+  abandon(): void {
+    this.stop();
+    this.replica.store.close();
+    void this.replica.closed();
   }
 
   #makeRequestMeter(): RequestMeter {

@@ -73,6 +73,8 @@ export interface SnapshotRequestsOptions {
   readonly level: () => number;
   /** Returns the size of the log on disk in bytes. */
   readonly logBytes: () => number;
+  /** Returns why this server cannot afford a snapshot for a client now, or undefined if it can. */
+  readonly problemOfBackup?: () => string | undefined;
 }
 
 /**
@@ -200,6 +202,8 @@ export class SnapshotRequests {
     const { clock, driver, replies } = this.#options;
     const most = peerOf(replyTo) !== undefined ? snapshotsMax : clientSnapshotsMax;
     if (this.#openCount >= most) return replies.refuseAsBusy(replyTo);
+    const problem = peerOf(replyTo) === undefined ? this.#options.problemOfBackup?.() : undefined;
+    if (problem !== undefined) return replies.refuse(replyTo, "ErrLevelDB", problem);
     const opening = {
       replyTo,
       index: isFresh ? driver.applied.index : 0,
@@ -273,13 +277,14 @@ export class SnapshotRequests {
       this.#close(token, reading);
       return replies.refuse(replyTo, "ErrLevelDB", error.message);
     }
+    // A piece that is sent again counts, too. Otherwise readers that repeat one piece would take all time of the server.
+    const tookMs = (1000 * reading.piece!.rows.length) / snapshotBytesPerSecondMax;
+    this.#freeAtMs = Math.max(this.#freeAtMs, reading.readAtMs) + tookMs;
     replies.answer(replyTo, "OK", (body) => encodeSnapshotPiece(body, reading.piece!));
   }
 
   #advance(reading: Reading): void {
     const rows = reading.scan.read(snapshotPieceBytes);
-    const tookMs = (1000 * (rows?.length ?? 0)) / snapshotBytesPerSecondMax;
-    this.#freeAtMs = Math.max(this.#freeAtMs, reading.readAtMs) + tookMs;
     reading.number++;
     reading.sentBytes += rows?.length ?? 0;
     if (rows !== undefined) reading.crc = crc32(rows, reading.crc);

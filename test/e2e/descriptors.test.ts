@@ -3,6 +3,7 @@ import { readdirSync } from "node:fs";
 import { clientEndsOf } from "../../src/client/client-ends.ts";
 import { type KVClient, makeKVClient } from "../../src/client/kv-client.ts";
 import { Cluster } from "./cluster.ts";
+import { startWithHttp } from "./http-cluster.ts";
 import { cleanUp } from "./processes.ts";
 import { smallLimits } from "./small-limits.ts";
 import { hello, Stranger } from "./stranger.ts";
@@ -125,3 +126,18 @@ test("with 200 descriptors, servers survive a store of many runs, a restart, a t
 function runsOf(dataDir: string): number {
   return readdirSync(dataDir, { recursive: true }).filter((name) => String(name).endsWith(".run")).length;
 }
+
+test("a backup that finds too few descriptors is refused, and the server goes on", async () => {
+  await using cluster = new Cluster({ nodes: 1 });
+  const [url] = await startWithHttp(cluster);
+  const { pid } = cluster.servers[0]!;
+  const limit = (count: number) => Bun.$`prlimit --pid ${pid} --nofile=${count}:`;
+  for (const left of [1, 2, 4, 8]) {
+    await (await fetch(`${url}/v1/kv/key`, { method: "PUT", body: "not flushed" })).text();
+    await limit(descriptorsOf(pid) + left);
+    const response = await fetch(`${url}/v1/snapshot`);
+    expect([response.status, await response.text()]).toEqual([503, expect.stringContaining("ulimit -n")]);
+    await limit(1000);
+  }
+  expect((await fetch(`${url}/v1/snapshot`)).status).toBe(200);
+}, 60_000);

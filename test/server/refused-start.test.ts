@@ -2,6 +2,8 @@ import { afterAll, beforeAll, expect, test } from "bun:test";
 import { cpSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { clientEndsOf, makeKVClient } from "../../src/client/kv-client.ts";
+import { BunClock } from "../../src/env/bun-clock.ts";
+import { realEnv } from "../../src/env/real-env.ts";
 import { startKVServer } from "../../src/server/kv-server.ts";
 import { RealCluster } from "../client/real-cluster.ts";
 
@@ -48,3 +50,40 @@ test("a log that was set back to an earlier state is refused at each start, and 
   expect(await client.get("more")).toBe("2");
   await client.close();
 }, 10_000);
+
+test("a start that fails at any line of its log leaves nothing running", async () => {
+  await cluster.stop(2);
+  const real = realEnv();
+  let timerCount = 0;
+  const clock = Object.assign(new BunClock(), {
+    after: (ms: number, run: () => void) => {
+      timerCount++;
+      return real.clock.after(ms, run);
+    },
+  });
+  // A server that lists another server too logs a line in the middle of the start of its node.
+  const config = {
+    ...cluster.configOf(2),
+    servers: [...cluster.configOf(2).servers, { host: "127.0.0.1", port: 1 }],
+  };
+  let failureCount = 0;
+  for (; ; failureCount++) {
+    let lineCount = 0;
+    const log = () => {
+      if (lineCount++ === failureCount) throw new Error("the log is broken");
+    };
+    const outcome = await startKVServer(config, { env: { ...real, clock }, log }).catch(String);
+    lineCount = Number.POSITIVE_INFINITY;
+    if (typeof outcome !== "string") {
+      await outcome.stop();
+      break;
+    }
+    expect(outcome).toContain("the log is broken");
+    await Bun.sleep(100);
+    const before = timerCount;
+    await Bun.sleep(1200);
+    expect(timerCount).toBe(before);
+  }
+  expect(failureCount).toBeGreaterThan(1);
+  await cluster.start(2);
+}, 60_000);

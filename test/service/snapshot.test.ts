@@ -9,14 +9,16 @@ import { makeHello, noId } from "../../src/rpc/hello.ts";
 import { type Method, method } from "../../src/rpc/method.ts";
 import { decodeAnswerHead } from "../../src/rpc/reply.ts";
 import { encodeRequestHead } from "../../src/rpc/request.ts";
-import { decodeSnapshotHead } from "../../src/rpc/snapshot-messages.ts";
+import { decodeSnapshotHead, freshSnapshot } from "../../src/rpc/snapshot-messages.ts";
 import {
   clientSnapshotsMax,
   finishedSnapshotsMax,
+  snapshotBytesPerSecondMax,
   snapshotLostMsMax,
 } from "../../src/service/service-limits.ts";
 import { SnapshotRequests, type SnapshotRequestsOptions } from "../../src/service/snapshot-requests.ts";
 import { type Machine, World } from "../server/world.ts";
+import { RawClient } from "./raw-client.ts";
 
 /** With small files and no log tail, the log soon drops its first entries. */
 const limits = {
@@ -305,6 +307,37 @@ test("after a crash between the new store and the new start of the log, the next
   other.crash("kept");
   await put(world, client, 400, 450);
   await checkAll(world, client, 450);
+  await world.wait(client.close());
+  await world.stop();
+});
+
+test("50 connections that ask for one piece again and again get no more than the rate of snapshots", async () => {
+  const world = new World(1);
+  world.start();
+  await world.until(() => world.leader !== undefined, "a leader");
+  const client = world.client(20_000);
+  await world.wait(client.put("large", "x".repeat(200_000)));
+  const readers = Array.from({ length: 50 }, () => new RawClient(world, world.leader!));
+  const opened = readers[0]!.call(method.openSnapshot, 5000, (body) => body.u8(freshSnapshot));
+  await world.until(() => opened.status !== undefined, "the snapshot is open");
+  const { token } = decodeSnapshotHead(new ByteReader(opened.payload));
+  const ask = (reader: RawClient) =>
+    reader.call(method.readSnapshot, 5000, (body) => {
+      body.varint(token);
+      body.varint(0);
+    });
+  const replies = readers.map(ask);
+  let bytes = 0;
+  for (let ms = 0; ms < 100; ms += 5) {
+    await world.run(5);
+    for (const [at, reply] of replies.entries()) {
+      if (reply.status === undefined) continue;
+      bytes += reply.payload.length;
+      replies[at] = ask(readers[at]!);
+    }
+  }
+  expect(bytes).toBeGreaterThan(1_000_000);
+  expect(bytes).toBeLessThan(snapshotBytesPerSecondMax / 8);
   await world.wait(client.close());
   await world.stop();
 });
