@@ -52,7 +52,7 @@ test("a watch and an election read the file of the password again, and go on", a
   writeFileSync(path, "old\n");
   const [watch, elect] = [
     ["watch", "key", "--from", "1"],
-    ["elect", "chief", "me", "--ttl", "3s"],
+    ["elect", "chief", "me", "--ttl", "3s", "--", "sleep", "50"],
   ].map(
     (args) =>
       new Terminal(["-e", cluster.address(0), "--user", "root", ...args], cluster.folder, {
