@@ -48,7 +48,10 @@ export function checkStep(before: RaftState, after: RaftState): void {
     assert(after.leader === before.leader, "a term has one leader");
   if (after.role === "candidate") assert(before.role === "candidate", "a campaign begins with a new term");
   if (after.role === "leader" && before.role !== "leader")
-    assert(before.role === "candidate", "only a candidate becomes leader");
+    assert(
+      before.role === "candidate" || (before.vote === before.id && before.last.term < before.term),
+      "only a candidate becomes leader, or a former one whose votes came late",
+    );
   if (before.role === "leader" && after.role === "leader") {
     assert(after.last.index >= before.last.index, "a leader never removes entries of its own log");
     assert(after.durable >= before.durable, "what is durable at a leader stays durable");

@@ -1,3 +1,4 @@
+import { CommitTimer } from "./commit-timer.ts";
 import { Progress } from "./progress.ts";
 import { isQuorum, isVoter, members, quorumIndex } from "./quorum.ts";
 import type { RaftLog } from "./raft-log.ts";
@@ -40,11 +41,17 @@ export interface LeaderOptions {
 /** The maximum number of unacknowledged AppendEntries messages per follower. Bounds memory when entries are tiny. */
 const windowMessagesMax = 256;
 
+/** An acknowledgement needs two durable writes of the follower: the one in flight, and its own. The third is a margin. */
+const acknowledgementWrites = 3;
+/** In a transfer, the target acknowledges the last entries and then stores its vote. Then the leader hears of it. */
+const transferWrites = acknowledgementWrites + 2;
+
 /**
  * The leader role for one term: replicates the log to the followers, advances the commit index, confirms reads, and
  * transfers the leadership. Each term gets a new object, so no state leaks from an earlier term.
  */
 export class Leader {
+  readonly commitTimer: CommitTimer;
   readonly #options: LeaderOptions;
   readonly #progress = new Map<NodeId, Progress>();
   readonly #reads = new ReadRounds();
@@ -62,6 +69,7 @@ export class Leader {
    */
   constructor(options: LeaderOptions) {
     this.#options = options;
+    this.commitTimer = new CommitTimer(options.log);
     this.#firstIndex = options.log.lastIndex + 1;
     this.reconfigure();
   }
@@ -107,7 +115,7 @@ export class Leader {
    * Starts a leadership transfer to the voter `to`, by default to the voter that has acknowledged the most entries. Returns
    * false if there is no such voter, or if it has not replied recently.
    *
-   * The target gets TimeoutNow once it has the whole log. The transfer times out after `stuckTicks`; another call for the
+   * The target gets TimeoutNow once it has the whole log. The transfer times out (see `tick`); another call for the
    * same target does not restart this timeout.
    */
   transferTo(to: NodeId | undefined): boolean {
@@ -175,14 +183,18 @@ export class Leader {
    *
    * If reads are waiting for a quorum to answer a heartbeat, also sends that heartbeat to the followers that have not been
    * sent it yet.
+   *
+   * `writeTicks` is the time of one durable write. On slow disks it replaces `stuckTicks` as the measure of the timeouts.
    */
-  tick(): void {
+  tick(writeTicks: number): void {
     if (this.#reads.isUnderWay)
       for (const [to, progress] of this.#progress)
         if (progress.sentContext < this.#reads.context) this.#sendHeartbeat(to, progress);
     const { heartbeatTicks, stuckTicks } = this.#options;
-    for (const progress of this.#progress.values()) progress.tick(heartbeatTicks, stuckTicks);
-    if (this.#transfer !== undefined && ++this.#transfer.ticks >= stuckTicks) this.#transfer = undefined;
+    const lostTicks = Math.max(stuckTicks, acknowledgementWrites * writeTicks);
+    for (const progress of this.#progress.values()) progress.tick(heartbeatTicks, lostTicks);
+    const transferTicks = Math.max(stuckTicks, transferWrites * writeTicks);
+    if (this.#transfer !== undefined && ++this.#transfer.ticks >= transferTicks) this.#transfer = undefined;
     if (++this.#heartbeatElapsed < heartbeatTicks) return;
     this.#heartbeatElapsed = 0;
     this.broadcastHeartbeat();

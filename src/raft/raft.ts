@@ -55,8 +55,13 @@ export class Raft {
   #leader: NodeId | undefined;
   /** The leader's state. Undefined in every other role. */
   #leadership: Leader | undefined;
-  /** The votes received in the current campaign. Undefined unless this node is a pre-candidate or candidate. */
-  #ballot: Ballot | undefined;
+  /** The pre-votes received. Undefined unless this node is a pre-candidate. */
+  #preVotes: Ballot | undefined;
+  /**
+   * The votes for this node in the current term, while that election is undecided. They outlast the election timeout,
+   * because a voter with a slow disk answers late.
+   */
+  #votes: Ballot | undefined;
   #uncommittedBytes = 0;
   #hardStateChanged = false;
   /** The leader that has offered a snapshot since the last call of `takeSnapshotOffer`. */
@@ -68,7 +73,9 @@ export class Raft {
     assert(options.heartbeatTicks > 0, "heartbeats take at least a tick");
     assert(options.heartbeatTicks < options.electionTicksMin, "heartbeats come before an election times out");
     this.#options = options;
-    this.#timer = new ElectionTimer(options.chance, options.electionTicksMin, options.electionTicksMax);
+    this.#timer = new ElectionTimer(options.chance, options.electionTicksMin, options.electionTicksMax, () =>
+      Math.min(this.#write.expectedTicks, options.diskStallTicks),
+    );
     this.#configurations = new Configurations(options.applied, options.configuration);
     this.#term = options.hardState.term;
     this.#vote = options.hardState.vote;
@@ -182,6 +189,7 @@ export class Raft {
       this.#becomeFollower(snapshot.term, undefined, "the snapshot is of a later term");
     else if (this.#leadership !== undefined)
       this.#becomeFollower(this.#term, undefined, "other nodes have committed without it");
+    this.#votes = undefined;
     const goesOn = this.#log.installSnapshot(snapshot);
     this.#configurations.installSnapshot(snapshot.index, configuration, goesOn);
     // If the snapshot replaced the log, discard unsent AppendEntries replies: they acknowledge the old log.
@@ -306,6 +314,11 @@ export class Raft {
     return this.#configurations.latest;
   }
 
+  /** How many ticks a durable write usually takes: on this node, or on a leader's quorum if that is slower. */
+  get writeTicks(): number {
+    return this.#stalls.writeTicks(this.#leadership);
+  }
+
   get progress(): ReadonlyMap<NodeId, Readonly<Progress>> {
     return this.#leadership?.progress ?? new Map();
   }
@@ -323,9 +336,10 @@ export class Raft {
       if (!leadership.checkQuorum())
         return this.#becomeFollower(this.#term, undefined, "heard from no quorum");
     }
+    leadership.commitTimer.tick();
     const why = this.#stalls.reasonToStepDown(leadership, voters(this.configuration).length);
     if (why !== undefined) return this.#becomeFollower(this.#term, undefined, why);
-    leadership.tick();
+    leadership.tick(this.writeTicks);
   }
 
   // ---- Changing between follower, candidate and leader ----
@@ -337,7 +351,7 @@ export class Raft {
     this.#role = "follower";
     this.#leader = leader;
     this.#leadership = undefined;
-    this.#ballot = undefined;
+    this.#preVotes = undefined;
     this.#timer.reset();
   }
 
@@ -345,6 +359,7 @@ export class Raft {
     if (term <= this.#term) return;
     this.#term = term;
     this.#vote = undefined;
+    this.#votes = undefined;
     this.#hardStateChanged = true;
   }
 
@@ -359,7 +374,7 @@ export class Raft {
     this.#leader = undefined;
     this.#trace("pre-candidate", this.#term, "no leader was heard in time");
     this.#role = "pre-candidate";
-    this.#ballot = new Ballot();
+    this.#preVotes = new Ballot();
     this.#requestVotes(this.#term + 1, { preVote: true, isTransfer: false });
     this.#countVote(this.#options.id, true, true);
   }
@@ -369,22 +384,24 @@ export class Raft {
     this.#trace("candidate", this.#term + 1, why);
     this.#role = "candidate";
     this.#leader = undefined;
-    this.#ballot = new Ballot();
+    this.#preVotes = undefined;
+    this.#votes = new Ballot();
     this.#term++;
     this.#vote = this.#options.id;
     this.#hardStateChanged = true;
-    this.#timer.reset();
+    this.#timer.voted();
     this.#requestVotes(this.#term, { preVote: false, isTransfer });
     this.#reply({ ...this.#to(this.#options.id), kind: "request-vote-reply", preVote: false, granted: true });
   }
 
   #becomeLeader(): void {
     this.#trace("leader", this.#term, "a quorum voted for it");
-    assert(this.#role === "candidate", "only a candidate becomes leader");
+    assert(this.#leader === undefined, "a term has one leader");
     assert(this.#vote === this.#options.id, "a leader voted for itself");
     this.#role = "leader";
     this.#leader = this.#options.id;
-    this.#ballot = undefined;
+    this.#preVotes = undefined;
+    this.#votes = undefined;
     this.#timer.elapsed = 0;
     this.#uncommittedBytes = 0;
     this.#leadership = new Leader({
@@ -426,6 +443,7 @@ export class Raft {
     }
     const leader = isFromLeader(message) ? message.from : undefined;
     this.#becomeFollower(message.term, leader, `${message.kind} of a later term`);
+    this.#timer.expectCandidate();
     return true;
   }
 
@@ -477,8 +495,10 @@ export class Raft {
   #answerPreVote(message: RequestVote): void {
     const hasJustBegun = this.#role === "pre-candidate" && this.#timer.elapsed < this.#options.heartbeatTicks;
     const goesFirst = hasJustBegun && hasPriority({ from: this.#options.id, last: this.#log.last }, message);
-    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst;
+    const mayVote =
+      message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;
     const granted = mayVote && this.#log.isUpToDate(message.last);
+    if (granted) this.#timer.expectCandidate();
     this.#outbox.send({
       ...this.#to(message.from),
       term: granted ? message.term : this.#term,
@@ -498,7 +518,7 @@ export class Raft {
     if (granted) {
       if (this.#vote === undefined) this.#hardStateChanged = true;
       this.#vote = message.from;
-      this.#timer.reset();
+      this.#timer.voted();
     }
     this.#reply({ ...this.#to(message.from), kind: "request-vote-reply", preVote: false, granted });
   }
@@ -507,15 +527,15 @@ export class Raft {
     // Ignore a granted pre-vote here: it belongs to an earlier campaign. A pre-vote that is granted for the current campaign
     // carries this node's term + 1, so `#adoptTerm` handles it and it never gets here.
     if (message.preVote && message.granted) return;
-    const wanted = message.preVote ? "pre-candidate" : "candidate";
-    if (this.#role !== wanted) return;
     this.#countVote(message.from, message.granted, message.preVote);
   }
 
   #countVote(voter: NodeId, granted: boolean, preVote: boolean): void {
-    assert(this.#ballot !== undefined, "votes are counted during a campaign");
-    this.#ballot.record(voter, granted);
-    const result = this.#ballot.result(this.configuration);
+    const ballot = preVote ? this.#preVotes : this.#votes;
+    if (ballot === undefined) return;
+    ballot.record(voter, granted);
+    const result = ballot.result(this.configuration);
+    if (result === "lost" && !preVote) this.#votes = undefined;
     if (result === "lost") this.#becomeFollower(this.#term, undefined, "a quorum refused");
     if (result !== "won") return;
     if (preVote) this.#campaign("a quorum would vote for it", false);
@@ -527,6 +547,7 @@ export class Raft {
     assert(this.#leader === undefined || this.#leader === leader, "a term has one leader");
     if (this.#role !== "follower") this.#becomeFollower(this.#term, leader, "another node leads the term");
     this.#leader = leader;
+    this.#votes = undefined;
     this.#timer.reset();
   }
 

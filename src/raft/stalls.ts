@@ -13,6 +13,10 @@ export interface StallOptions {
  * The value is meant to be high enough that a single slow disk sync causes no transfer.
  */
 const storeStallElections = 2;
+/** On a slow disk, the store gets the time of this many writes instead: one piece of its work syncs several files. */
+const storeStallWrites = 6;
+/** A leader's disk counts as much slower than its quorum when a write takes this many times as long as a commit. */
+const slowerFactor = 3;
 
 /**
  * Detects a stalled disk: a log write that does not finish, or a store that stops applying committed entries. A stalled
@@ -38,6 +42,13 @@ export class Stalls {
     this.#storeTicks = isHeldUp ? this.#storeTicks + 1 : 0;
   }
 
+  /** How many ticks a durable write usually takes: on this node, or on the quorum of `leadership` if that is slower. */
+  writeTicks(leadership: Leader | undefined): number {
+    // A commit waits for up to two writes.
+    const quorumTicks = Math.floor((leadership?.commitTimer.usual.ticks ?? 0) / 2);
+    return Math.min(Math.max(this.#write.usualTicks, quorumTicks), this.#options.diskStallTicks);
+  }
+
   /** Whether this node may campaign. False if a log write or the store has been stalled for an election timeout. */
   get mayLead(): boolean {
     const { electionTicksMin } = this.#options;
@@ -48,16 +59,19 @@ export class Stalls {
    * Returns the reason why this leader must step down, or undefined if it may go on. There are two cases:
    *
    * - A write to the log hangs. The leader steps down after `diskStallTicks`. If its own disk still lacks committed entries,
-   *   it steps down after `electionTicksMax` at the latest.
+   *   it steps down as soon as the write is much slower than the quorum and has taken `electionTicksMax`.
    * - The store hangs. The leader first tries to transfer the leadership, and steps down if no other node takes over in
    *   time. In a cluster with a single voter, it stays the leader.
    */
   reasonToStepDown(leadership: Leader, voterCount: number): string | undefined {
     const { diskStallTicks, electionTicksMin, electionTicksMax } = this.#options;
     const isBehind = this.#log.commit > this.#log.durable;
-    if (this.#write.hangsFor(isBehind ? Math.min(diskStallTicks, electionTicksMax) : diskStallTicks))
+    const { lastTicks, usual } = leadership.commitTimer;
+    const behindTicks = Math.max(electionTicksMax, slowerFactor * Math.max(lastTicks, usual.ticks));
+    if (this.#write.hangsFor(isBehind ? Math.min(diskStallTicks, behindTicks) : diskStallTicks))
       return `its write takes more than ${this.#write.ticks} ticks`;
-    const stallTicks = storeStallElections * electionTicksMax;
+    const slowTicks = Math.min(storeStallWrites * this.#write.usualTicks, diskStallTicks);
+    const stallTicks = Math.max(storeStallElections * electionTicksMax, slowTicks);
     if (this.#storeTicks < stallTicks || voterCount === 1) return undefined;
     if (this.#storeTicks < stallTicks + electionTicksMin && leadership.transferTo(undefined))
       return undefined;

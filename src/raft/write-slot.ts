@@ -1,11 +1,13 @@
 import { assert } from "../lib/assert.ts";
 import type { Write } from "./types.ts";
+import { UsualTime } from "./usual-time.ts";
 
 /** Tracks the single log write that may be in flight, and how many ticks it has taken so far. */
 export class WriteSlot {
   #current: Write | undefined;
   #ticks = 0;
   #count = 0;
+  readonly #usual = new UsualTime();
 
   get current(): Write | undefined {
     return this.#current;
@@ -18,6 +20,16 @@ export class WriteSlot {
 
   get ticks(): number {
     return this.#ticks;
+  }
+
+  /** How long a write takes on this disk. */
+  get usualTicks(): number {
+    return this.#usual.ticks;
+  }
+
+  /** Like `usualTicks`, but at least as long as the write in flight has taken. */
+  get expectedTicks(): number {
+    return Math.max(this.#usual.ticks, this.#current === undefined ? 0 : this.#ticks);
   }
 
   /** Whether the write in flight has taken at least this many ticks. */
@@ -40,6 +52,7 @@ export class WriteSlot {
     const write = this.#current;
     assert(write !== undefined && write.id === id, "a write is finished once, after it was taken");
     this.#current = undefined;
+    this.#usual.add(this.#ticks);
     return write;
   }
 }

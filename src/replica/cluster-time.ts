@@ -29,6 +29,8 @@ const wallCheckEveryMs = 1_000;
  * clocks.
  */
 const wallOffMsMax = 100;
+/** An entry is applied after two durable writes: the one in flight, and its own. The third is a margin. */
+const applyWrites = 3;
 
 export interface ClusterTimeOptions {
   readonly clock: Clock;
@@ -43,9 +45,11 @@ export interface ClusterTimeOptions {
   /**
    * The election timeout, in ms. The leader pauses the clock by which leases expire in two cases:
    * - No quorum has replied for this long.
-   * - Entries are waiting, but the leader has applied none for this long.
+   * - Entries are waiting, but the leader has applied none for this long, nor in the time of `applyWrites` writes.
    */
   readonly electionMs: number;
+  /** How long a durable write usually takes, in ms. */
+  readonly writeMs: () => number;
 }
 
 /**
@@ -333,10 +337,12 @@ export class ClusterTime {
   /**
    * Returns when the lease clock must pause, in monotonic ms. That is one election timeout after the earlier of these:
    * - the leader's last contact with a quorum
-   * - the last time that the leader applied an entry, or had none to apply
+   * - the last time that the leader applied an entry, or had none to apply. Slow disks get more time for this.
    */
   #stopsAtMs(nowMs: number): number {
-    return Math.min(this.quorumAtMs(nowMs), this.#progressAtMs) + this.#options.electionMs;
+    const { electionMs, writeMs } = this.#options;
+    const applyMs = Math.max(electionMs, applyWrites * writeMs());
+    return Math.min(this.quorumAtMs(nowMs) + electionMs, this.#progressAtMs + applyMs);
   }
 
   #heardVoter(id: NodeId, term: Term, wallMs: number | undefined): void {

@@ -52,6 +52,8 @@ import { SnapshotFetch } from "./snapshot-fetch.ts";
 const unsealedMemtables = 4;
 /** Before it stops, a leader tries for at most this many milliseconds to transfer the leadership. */
 const transferMsMax = 1_000;
+/** On slow disks, it tries for the time of this many durable writes: the successor needs its vote. */
+const transferWrites = 8;
 /** A node that learns of its removal keeps running for this many milliseconds, so that it can send its last replies. */
 const removedLingerMs = 500;
 
@@ -273,11 +275,11 @@ export class Replica {
 
   /**
    * Transfers the leadership before a clean shutdown, so that clients need not wait for an election timeout. Resolves when
-   * another node leads, or after one second. Resolves at once if no transfer is possible.
+   * another node leads, or when the time is up. Resolves at once if no transfer is possible.
    */
   async handOver(): Promise<void> {
     const { clock } = this.#options.env;
-    const untilMs = clock.monotonicMs() + transferMsMax;
+    const untilMs = clock.monotonicMs() + Math.max(transferMsMax, transferWrites * this.writeMs);
     if (!this.driver.transferLeadership()) return;
     while (clock.monotonicMs() < untilMs && (this.raft.isLeader || this.raft.leader === undefined))
       await new Promise<void>((resolve) => clock.after(1, resolve));
@@ -356,6 +358,11 @@ export class Replica {
     );
   }
 
+  /** How long a durable write usually takes, in ms. A timeout that spans such writes grows with it. */
+  get writeMs(): number {
+    return this.raft.writeTicks * this.#options.config.timings.tickMs;
+  }
+
   #makeTime(): ClusterTime {
     const { env, config, identity } = this.#options;
     return new ClusterTime({
@@ -366,6 +373,7 @@ export class Replica {
       isReady: () => this.driver.isReady,
       propose: (command) => this.driver.start(command),
       electionMs: config.timings.electionMaxMs,
+      writeMs: () => this.writeMs,
     });
   }
 

@@ -27,8 +27,8 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "skip up-to-date in pre-vote",
     "raft.ts",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst;\n    const granted = mayVote;",
+    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
+    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote;",
   ],
   [
     "vote twice per term",
@@ -119,7 +119,7 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "pre-vote always granted",
     "raft.ts",
-    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
+    "    const mayVote = message.term > this.#term && !this.#hearsLeader() && !goesFirst && !this.#timer.awaitsResult;\n    const granted = mayVote && this.#log.isUpToDate(message.last);",
     "    const granted = goesFirst || true;",
   ],
   [
@@ -279,7 +279,7 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "granting a vote does not reset the timer",
     "raft.ts",
-    "      this.#vote = message.from;\n      this.#timer.reset();",
+    "      this.#vote = message.from;\n      this.#timer.voted();",
     "      this.#vote = message.from;",
   ],
   [
@@ -643,7 +643,7 @@ const mutations: readonly (readonly [name: string, file: string, from: string, t
   [
     "transfer never given up",
     "leader.ts",
-    "++this.#transfer.ticks >= stuckTicks",
+    "++this.#transfer.ticks >= transferTicks",
     "++this.#transfer.ticks >= Infinity",
   ],
   ["proposals accepted during a transfer", "raft.ts", " || this.#leadership!.isTransferring)", ")"],

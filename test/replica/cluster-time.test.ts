@@ -41,6 +41,7 @@ class Scene {
   isReady = true;
   isBusy = false;
   readonly proposed: ClockCommand[] = [];
+  writeMs = 0;
   readonly time = new ClusterTime({
     clock: this.clock,
     nodeId: own,
@@ -49,6 +50,7 @@ class Scene {
     isReady: () => this.isReady,
     propose: (command) => this.#propose(command),
     electionMs,
+    writeMs: () => this.writeMs,
   });
 
   #propose(command: Bytes): StartResult {
@@ -191,6 +193,21 @@ test("lease time stops while no proposed entry is committed", () => {
   scene.raft.commit++;
   scene.run(1_000);
   expect(scene.time.leaseMs).toBeGreaterThan(before + electionMs + 800);
+});
+
+test("lease time runs on while each entry needs two slow writes, and stops when none is applied", () => {
+  const scene = new Scene();
+  scene.writeMs = 1_000;
+  scene.run(1_000);
+  const before = scene.time.leaseMs;
+  scene.raft.last++;
+  for (let count = 0; count < 5; count++) {
+    scene.run(2_000);
+    scene.raft.commit = scene.raft.last++;
+  }
+  expect(scene.time.leaseMs).toBe(before + 10_000);
+  scene.run(20_000);
+  expect(scene.time.leaseMs).toBeWithin(before + 12_900, before + 13_101);
 });
 
 test("lease time stops while the only voter commits entries, and its hanging store applies none", () => {

@@ -23,14 +23,32 @@ export async function search(
   from?: number,
   runsMax = canary.runsMax,
 ): Promise<Finding> {
-  const { kinds, isStatic = false, hasPrograms, hasLeases, hasWatchers, hasLocks, hasUsers } = canary;
+  const {
+    kinds,
+    isStatic = false,
+    hasPrograms,
+    hasLeases,
+    hasWatchers,
+    hasLocks,
+    hasUsers,
+    hasSlowDisks,
+  } = canary;
   const first = from ?? canary.firstSeed ?? 1;
   const remembered = from === undefined ? (rememberedSeeds as Record<string, number>)[name] : undefined;
   const seeds = Array.from({ length: runsMax }, (_, at) => first + at);
   seeds.sort((a, b) => Number(b === remembered) - Number(a === remembered));
   for (const [at, seed] of seeds.entries()) {
     const { reason } = await runPlan(
-      drawPlan(seed, { kinds, isStatic, hasPrograms, hasLeases, hasWatchers, hasLocks, hasUsers }),
+      drawPlan(seed, {
+        kinds,
+        isStatic,
+        hasPrograms,
+        hasLeases,
+        hasWatchers,
+        hasLocks,
+        hasUsers,
+        hasSlowDisks,
+      }),
     );
     if (reason !== undefined) return { name, seeds: at + 1, seed, found: reason.split("\n")[0]! };
   }

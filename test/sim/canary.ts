@@ -32,6 +32,8 @@ export interface Canary {
   readonly hasLocks?: boolean;
   /** Search only worlds with users. */
   readonly hasUsers?: boolean;
+  /** Search only worlds in which all disks are slow. */
+  readonly hasSlowDisks?: boolean;
   /**
    * The first seed of the test, so that a rare fault does not take minutes. CANARIES.md says how rare the fault is. [1]
    */

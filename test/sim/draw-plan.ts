@@ -6,6 +6,7 @@ import { withUpgrades } from "./draw-levels.ts";
 import { withLockHolders } from "./draw-lock-holders.ts";
 import { drawExtras, withExtras } from "./draw-members.ts";
 import { withPrograms } from "./draw-programs.ts";
+import { drawSlowDisks } from "./draw-slow-disks.ts";
 import type { ClientPlan, Incident, IncidentKind, MachinePlan, Plan, Weather } from "./plan.ts";
 
 export interface DrawOptions {
@@ -30,6 +31,8 @@ export interface DrawOptions {
   readonly hasLocks?: boolean | undefined;
   /** Whether users are on. Default: in some worlds, if no other option is given; with SECURE=1 in nearly all of these. */
   readonly hasUsers?: boolean | undefined;
+  /** Whether all disks are slow all the time. Default: in some worlds, if no other option is given. */
+  readonly hasSlowDisks?: boolean | undefined;
 }
 
 const incidentKinds: readonly IncidentKind[] = [
@@ -61,6 +64,13 @@ const incidentKinds: readonly IncidentKind[] = [
  * far enough to fail in an interesting way.
  */
 export function drawPlan(seed: number, options: DrawOptions = {}): Plan {
+  const plan = drawPrograms(seed, options);
+  const prng = new Prng(seed ^ slowStream);
+  const hasSlowDisks = options.hasSlowDisks ?? (Object.keys(options).length === 0 && prng.chance(1, 12));
+  return hasSlowDisks ? drawSlowDisks(plan, prng) : plan;
+}
+
+function drawPrograms(seed: number, options: DrawOptions): Plan {
   const plan = drawGuests(seed, options);
   const prng = new Prng(seed ^ programStream);
   const isLater = options.isStandard || options.isStatic || options.isFoundedEmpty || options.kinds;
@@ -386,5 +396,6 @@ const peerPortStream = 0x9e_e7;
 const levelStream = 0x1e_7e;
 const holderStream = 0x1e_a5_e5;
 const watcherStream = 0x3a_7c_4e;
+const slowStream = 0x51_0d;
 const guestStream = 0x6e_57;
 const programStream = 0x90_6a;

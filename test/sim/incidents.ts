@@ -104,7 +104,8 @@ export class Incidents {
       weather.isFull = false;
       weather.failSyncs = false;
       weather.writeMsMin = machine.plan.writeMsMin;
-      weather.writeMsMax = Math.min(weather.writeMsMax, 4);
+      // A disk that is never fast stays as it is.
+      weather.writeMsMax = weather.writeMsMin > 1 ? machine.plan.writeMsMax : Math.min(weather.writeMsMax, 4);
     }
   }
 

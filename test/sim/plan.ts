@@ -326,6 +326,8 @@ export interface Plan {
   readonly watchers?: number;
   /** The number of users whose rights change all the time. Only a world with such guests has users. */
   readonly guests?: number;
+  /** The time of a durable write, if all disks are slow all the time. */
+  readonly slowWriteMs?: number;
   /** How much of the past the servers keep. Default: little. */
   readonly history?: History;
   readonly keys: number;

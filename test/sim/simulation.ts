@@ -70,6 +70,10 @@ const restartAfterMs = 300;
 const formationMsMax = 60_000;
 /** After the healing, requests must be answered and replicas must be equal within this time, in ms. */
 const calmMsMax = 20_000;
+/** Where all disks are slow, the time of this many durable writes is added: enough for a few elections. */
+const calmWritesMax = 30;
+/** An expiry waits for the write in flight, and for its own. A clock command may stand before it. */
+const expiryWritesMax = 4;
 /** How long the run watches a cluster that has lost too much data to continue, in ms. */
 const hopelessMs = 3000;
 
@@ -201,7 +205,7 @@ export class Simulation implements Observer {
       this.#incidents = incidents;
       this.#loop.runFor(this.plan.faultsMs);
       this.#calm(incidents);
-      this.#loop.until("every pending request is answered", calmMsMax, () =>
+      this.#loop.until("every pending request is answered", this.#calmMsMax, () =>
         this.#actors.every(({ active }) => active === 0),
       );
       if (this.#survivors !== undefined) this.#checkLiveness(this.#survivors);
@@ -254,6 +258,16 @@ export class Simulation implements Observer {
       ...this.#locks.counts,
       hopeless: this.#hopeless,
     };
+  }
+
+  /** The term of the machine's present or last process. */
+  termOf(machine: SimMachine): number {
+    return this.#cores.get(machine)?.term ?? 0;
+  }
+
+  /** The time limit for each step after the healing. */
+  get #calmMsMax(): number {
+    return calmMsMax + calmWritesMax * (this.plan.slowWriteMs ?? 0);
   }
 
   get events(): number {
@@ -329,8 +343,8 @@ export class Simulation implements Observer {
     for (const client of this.#actors) client.stop();
     // The operator must finish first. A change that continued while machines are dead for good would be the operator's
     // mistake.
-    this.#loop.until("the operator has finished", calmMsMax, () => this.#operator.isIdle);
-    this.#loop.until("all processes that were asked to stop have ended", calmMsMax, () =>
+    this.#loop.until("the operator has finished", this.#calmMsMax, () => this.#operator.isIdle);
+    this.#loop.until("all processes that were asked to stop have ended", this.#calmMsMax, () =>
       this.machines.every(({ isStopping }) => !isStopping),
     );
     this.#survivors = this.#core();
@@ -422,16 +436,18 @@ export class Simulation implements Observer {
 
   #checkLiveness(core: readonly SimMachine[]): void {
     const names = core.map((machine) => machine.name).join(" ");
-    this.#loop.until(`${names} have a leader`, calmMsMax, () => core.some((machine) => machine.isLeader));
+    this.#loop.until(`${names} have a leader`, this.#calmMsMax, () =>
+      core.some((machine) => machine.isLeader),
+    );
     const probes = [
       ...this.clients.map((client) => this.#probe(client)),
       ...this.#programs.map((program) => this.#probeProgram(program)),
       ...(this.#levels.level < leaseLevel ? [] : this.#lockHolders).map((holder) => holder.probe()),
     ];
-    this.#loop.until("every client can write and read again", calmMsMax, () =>
+    this.#loop.until("every client can write and read again", this.#calmMsMax, () =>
       probes.every((probe) => probe.isDone),
     );
-    this.#loop.until(`${names} are equal, or know that they were removed`, calmMsMax, () =>
+    this.#loop.until(`${names} are equal, or know that they were removed`, this.#calmMsMax, () =>
       this.#isConverged(core),
     );
     this.#checkLevel(core);
@@ -458,13 +474,13 @@ export class Simulation implements Observer {
   #checkExpiry(core: readonly SimMachine[]): void {
     if (this.#holders.length === 0 || this.#levels.level < leaseLevel) return;
     const names = this.#holders[0]!.leaveBehind();
-    this.#loop.until("a lease is granted", calmMsMax, () => names.length > 0);
+    this.#loop.until("a lease is granted", this.#calmMsMax, () => names.length > 0);
     this.#loop.until(
       "a lease and a key expire",
-      lastTtlMs + 1000,
+      lastTtlMs + 1000 + expiryWritesMax * (this.plan.slowWriteMs ?? 0),
       () => !names.some((name) => this.#state.lifetimes.has(name)),
     );
-    this.#loop.until("all are equal after the expiry", calmMsMax, () => this.#isConverged(core));
+    this.#loop.until("all are equal after the expiry", this.#calmMsMax, () => this.#isConverged(core));
   }
 
   /** All machines support the next level by now. If no member is lost, the level rises without help. */
@@ -473,13 +489,13 @@ export class Simulation implements Observer {
     const { incoming = [], learners = [] } = this.#raft.members ?? {};
     const live = core.map((machine) => this.#idOf(machine));
     if (prober === undefined || ![...incoming, ...learners].every((id) => live.includes(id))) return;
-    this.#loop.until("the level rises after the last upgrade", calmMsMax, () => {
+    this.#loop.until("the level rises after the last upgrade", this.#calmMsMax, () => {
       const levels = core.map((machine) => this.#stateMachines.get(machine)?.level);
       return this.#levels.level === testLevel && levels.includes(testLevel);
     });
     const { done } = prober;
-    this.#loop.until("a new command is carried out", calmMsMax, () => prober.done > done);
-    this.#loop.until("all are equal again", calmMsMax, () => this.#isConverged(core));
+    this.#loop.until("a new command is carried out", this.#calmMsMax, () => prober.done > done);
+    this.#loop.until("all are equal again", this.#calmMsMax, () => this.#isConverged(core));
   }
 
   #checkLastSilence(core: readonly SimMachine[]): void {
