@@ -169,6 +169,11 @@ export class LevelDB {
     }
   }
 
+  /** Resolves when all calls of `writeAsync` so far have succeeded or failed. Undefined if none is pending. */
+  get pendingWrites(): Promise<unknown> | undefined {
+    return this.#writes.settled;
+  }
+
   newIterator(options?: ReadOptions): LevelDBIterator {
     return new LevelDBIterator(this.#store.newIterator(this.#readOptions(options)), this.#store);
   }

@@ -1,8 +1,9 @@
 import type { EmbeddedEnv } from "../env/embedded-env.ts";
 import { corruption } from "../leveldb/corruption.ts";
-import { isRunName, manifestPath } from "../leveldb/folder-names.ts";
+import { manifestPath } from "../leveldb/folder-names.ts";
 import { refuseForeignFolder, refuseServerFolder } from "../leveldb/foreign-folder.ts";
 import { beginsAsManifest } from "../leveldb/manifest.ts";
+import { ownRunNames } from "../leveldb/run/own-runs.ts";
 import { storeExists } from "../leveldb/run/run-folder.ts";
 import { KvraftError } from "../lib/error.ts";
 import { logFilesIn } from "./log-record.ts";
@@ -25,10 +26,11 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
  * Throws FORMAT if the folder's MANIFEST belongs to another program. Does nothing if the folder has kvraft's data or log
  * files: an unrecognized MANIFEST is then probably kvraft's own, but damaged.
  */
-function refuseOtherManifest({ disk }: EmbeddedEnv, folder: string, action: string): void {
-  if (disk.list(folder).some(isRunName) || logFilesIn(disk, folder).length > 0) return;
+function refuseOtherManifest(env: EmbeddedEnv, folder: string, action: string): void {
+  const { disk } = env;
   const manifest = disk.read(manifestPath(folder));
   if (manifest === undefined || beginsAsManifest(manifest)) return;
+  if (logFilesIn(disk, folder).length > 0 || ownRunNames(env, folder).length > 0) return;
   throw new KvraftError(
     "FORMAT",
     `Cannot ${action} "${folder}": its file MANIFEST belongs to another program; nothing was changed; check the path`,

@@ -42,6 +42,12 @@ export class GroupCommit {
     this.#turns = new Turns(clock);
   }
 
+  /** Resolves when all writes so far have succeeded or failed. Undefined if none is pending. */
+  get settled(): Promise<unknown> | undefined {
+    const last = this.#groups.at(-1);
+    return last && Promise.allSettled([last.outcome.promise]);
+  }
+
   /** Commits all pending asynchronous writes and then `batch`, blocking the thread until they are applied. */
   write(batch: WriteBatch, needsSync: boolean): void {
     this.finish();

@@ -8,13 +8,13 @@ import {
   type Options,
   type ReadOptions,
   type RepairReport,
-  type WriteBatch,
+  WriteBatch,
   type WriteOptions,
 } from "./embedded-level-db.ts";
 import { LevelError, throwLevelError } from "./level-error.ts";
 import { LevelIterator, type LevelIteratorOptions } from "./level-iterator.ts";
 import { LevelSnapshot } from "./level-snapshot.ts";
-import { type LevelRange, RangeCursor } from "./range-cursor.ts";
+import { copyOfRange, type LevelRange, RangeCursor } from "./range-cursor.ts";
 import { ReusedBatch } from "./reused-batch.ts";
 import { Turns } from "./turns.ts";
 
@@ -92,6 +92,11 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   readonly #turns = new Turns(new BunClock());
   /** The `clear` and `compactRange` calls in progress. `close` waits for them. */
   readonly #longCalls = new Set<Promise<void>>();
+  /**
+   * While a `clear` runs or waits, later writes queue up behind it, because it consists of many batches. This resolves when
+   * the next one may begin. Undefined if nothing is queued.
+   */
+  #queueEnd: Promise<unknown> | undefined;
   #opened: LevelDB | undefined;
 
   /** Removes the files of a database that is not open. */
@@ -211,7 +216,12 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   }
 
   protected _clear(options: EncodedClear): Promise<void> {
-    return this.#track(this.#deleteRange(options));
+    const copy = { ...options, ...copyOfRange(options) };
+    const clear = () => this.#deleteRange(copy);
+    const before = this.#queueEnd?.then(() => this.#database.pendingWrites) ?? this.#database.pendingWrites;
+    const cleared = before === undefined ? clear() : before.then(clear);
+    this.#queueUntil(cleared);
+    return this.#track(cleared);
   }
 
   protected _iterator(options: LevelIteratorOptions): LevelIterator<this> {
@@ -229,7 +239,20 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
   }
 
   #write(batch: WriteBatch, options: WriteOptions): Promise<void> {
-    return this.#database.writeAsync(batch, options).catch(throwLevelError);
+    if (this.#queueEnd === undefined) return this.#database.writeAsync(batch, options).catch(throwLevelError);
+    const copy = new WriteBatch();
+    copy.append(batch);
+    // The next write waits only until this one has begun, so that they can share a sync.
+    const begun = this.#queueEnd.then(() => ({ written: this.#database.writeAsync(copy, options) }));
+    this.#queueUntil(begun);
+    return this.#track(begun.then(({ written }) => written));
+  }
+
+  #queueUntil(step: Promise<unknown>): void {
+    const end: Promise<unknown> = Promise.allSettled([step]).then(() => {
+      if (this.#queueEnd === end) this.#queueEnd = undefined;
+    });
+    this.#queueEnd = end;
   }
 
   #cursor(options: LevelRange & EncodedRead): RangeCursor {
@@ -246,7 +269,7 @@ export class KvraftLevel<Key = string, Value = string> extends AbstractLevel<Dat
           batch.delete(cursor.iterator.key());
         if (batch.count === 0) return;
         remaining -= batch.count;
-        await this.#write(batch, options);
+        await this.#database.writeAsync(batch, options);
       }
     } finally {
       cursor.iterator.close();

@@ -74,6 +74,11 @@ export class RangeCursor {
   }
 }
 
+/** Returns the bounds of a range in memory of their own, which the caller of a method cannot change. */
+export function copyOfRange({ gt, gte, lt, lte }: LevelRange): LevelRange {
+  return { gt: copyOf(gt), gte: copyOf(gte), lt: copyOf(lt), lte: copyOf(lte) };
+}
+
 const zeroByte = new Uint8Array(1);
 
 function copyOf(key: Data | undefined): Bytes | undefined {

@@ -59,7 +59,7 @@ export function destroyFolder(env: StoreEnv, folder: string, removeOwnersFiles?:
     RepairFiles.unfinished(env.disk, folder)?.undo();
     for (const name of env.disk.list(folder).filter(isRepairName)) env.disk.remove(`${folder}/${name}`);
     removeOwnersFiles?.();
-    removeStore(env.disk, folder);
+    removeStore(env, folder);
   } finally {
     lock.release();
   }

@@ -1,5 +1,5 @@
 import { afterAll, expect, test } from "bun:test";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { ClassicLevel } from "classic-level";
 import { LevelDB, WriteBatch } from "../../src/level/embedded-level-db.ts";
 import { KvraftLevel } from "../../src/level/kvraft-level.ts";
@@ -179,4 +179,52 @@ test("a loop of awaited calls lets the event loop turn", async () => {
     for (let count = 0; count < 2000; count++) await call();
     expect(hasTurned, `${call}`).toBe(true);
   }
+});
+
+test("destroy, repair and open keep a file of another program whose name looks like a run", () => {
+  for (const content of ["", "#!/bin/sh\n".repeat(1000)])
+    for (const state of ["no database", "whole", "no MANIFEST", "foreign MANIFEST"]) {
+      const folder = temporaryFolder();
+      const hasDatabase = state === "whole" || state === "no MANIFEST";
+      if (hasDatabase) {
+        using database = LevelDB.open(folder, create);
+        database.put("k", "v");
+        database.compactRange();
+      }
+      writeFileSync(`${folder}/20260101.run`, content);
+      if (state === "whole") LevelDB.open(folder).close();
+      if (state === "no MANIFEST") rmSync(`${folder}/MANIFEST`);
+      if (state === "no database") expect(codeOf(() => LevelDB.repair(folder))).toBe("NOT_FOUND");
+      if (state === "foreign MANIFEST") {
+        writeFileSync(`${folder}/MANIFEST`, "lib/Example.pm\n");
+        expect(codeOf(() => LevelDB.destroy(folder))).toBe("FORMAT");
+        rmSync(`${folder}/MANIFEST`);
+      }
+      LevelDB.destroy(folder);
+      expect(readdirSync(folder), state).toEqual(["20260101.run"]);
+    }
+});
+
+test("clear is ordered with the writes before and after it, although none is awaited", async () => {
+  const folder = temporaryFolder();
+  const database = new KvraftLevel(folder);
+  const keys = Array.from({ length: 30_000 }, (_, at) => `key${String(at).padStart(20, "0")}`);
+  await database.batch(keys.map((key) => ({ type: "put", key, value: "old" })));
+  const last = keys.at(-1)!;
+  await Promise.all([
+    database.put("before", "1", { sync: true }),
+    database.clear(),
+    database.put(last, "new"),
+    database.put("x1", "1", { sync: true }),
+    database.clear({ gte: "x" }),
+    database.put("x2", "1"),
+    database.put("x2", "2"),
+    database.close(),
+  ]);
+  await database.open();
+  expect(await database.iterator().all()).toEqual([
+    [last, "new"],
+    ["x2", "2"],
+  ]);
+  await database.close();
 });

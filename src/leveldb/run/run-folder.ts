@@ -4,14 +4,7 @@ import type { Workers } from "../../env/workers.ts";
 import { assert } from "../../lib/assert.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { corruption } from "../corruption.ts";
-import {
-  isRunName,
-  lockPath,
-  manifestPath,
-  manifestTemporaryPath,
-  runName,
-  runPath,
-} from "../folder-names.ts";
+import { isRunName, lockPath, manifestPath, manifestTemporaryPath, runPath } from "../folder-names.ts";
 import {
   emptyManifest,
   filesOf,
@@ -21,6 +14,7 @@ import {
   writeManifest,
 } from "../manifest.ts";
 import { BlockCache } from "./block-cache.ts";
+import { orphansOf, ownRunNames } from "./own-runs.ts";
 import { Run } from "./run.ts";
 import { Table } from "./table.ts";
 
@@ -205,9 +199,7 @@ function checkFile(disk: Disk, folder: string, file: TableFile): void {
 }
 
 function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (line: string) => void): void {
-  const known = new Set(filesOf(manifest).map((file) => runName(file.number)));
-  for (const name of disk.list(folder)) {
-    if (!isRunName(name) || known.has(name)) continue;
+  for (const name of orphansOf(disk, folder, manifest)) {
     disk.remove(`${folder}/${name}`);
     report(`Removed "${folder}/${name}": a crash has left it unfinished or unneeded`);
   }
@@ -222,9 +214,8 @@ function removeOrphans(disk: Disk, folder: string, manifest: Manifest, report: (
  */
 export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (line: string) => void): void {
   if (!env.disk.exists(manifestPath(folder))) return;
-  const named = new Set(filesOf(readManifest(env.disk, folder)).map((file) => runName(file.number)));
-  const isLeftover = (name: string) => isRunName(name) && !named.has(name);
-  if (!env.disk.exists(manifestTemporaryPath(folder)) && !env.disk.list(folder).some(isLeftover)) return;
+  const orphans = orphansOf(env.disk, folder, readManifest(env.disk, folder));
+  if (!env.disk.exists(manifestTemporaryPath(folder)) && orphans.length === 0) return;
   const lock = takeLock(env, folder);
   try {
     RunFolder.open(env, folder, new BlockCache(0), report, () => {}).close();
@@ -237,8 +228,9 @@ export function removeStoreLeftovers(env: StoreEnv, folder: string, report: (lin
  * Removes a store's files, and keeps all other files. Removes MANIFEST last. Otherwise a crash could leave table files
  * without a MANIFEST, and the store would look damaged.
  */
-export function removeStore(disk: Disk, folder: string): void {
-  const runs = disk.list(folder).filter(isRunName);
+export function removeStore(env: StoreEnv, folder: string): void {
+  const { disk } = env;
+  const runs = ownRunNames(env, folder);
   for (const name of runs) disk.remove(`${folder}/${name}`);
   if (runs.length > 0) disk.syncFolder(folder);
   disk.remove(manifestTemporaryPath(folder));
