@@ -6,6 +6,7 @@ import type { Progress } from "../lib/examination.ts";
 import { type Backup, backupOf, damagedBackup, fieldsOf } from "./backup.ts";
 import { ContentChecksum } from "./content-checksum.ts";
 import { otherPrefixes, type SavedRow, userByte } from "./state-row.ts";
+import { fromOldFields, isOldBackup, toOldFields } from "./version-0.1/backup-fields.ts";
 
 /** A backup that was read completely and is not damaged. */
 export interface CheckedBackup extends Backup {
@@ -21,6 +22,7 @@ export class BackupReader {
   readonly backup: Backup;
   readonly #file: SqliteBackupReader;
   readonly #checksum: unknown;
+  readonly #isOld: boolean;
 
   /**
    * Opens the file and reads its metadata, without checking the rows. Throws NOT_FOUND when the file does not exist,
@@ -30,7 +32,8 @@ export class BackupReader {
     this.#file = new SqliteBackupReader(path);
     try {
       const fields = this.#file.fields();
-      this.backup = backupOf(path, fields);
+      this.#isOld = isOldBackup(fields);
+      this.backup = backupOf(path, this.#isOld ? fromOldFields(fields) : fields);
       this.#checksum = fields.get("checksum");
     } catch (error) {
       this.#file.close();
@@ -55,7 +58,8 @@ export class BackupReader {
     if (keys !== backup.keys) throw this.#damaged(`it has ${keys} keys, and says that it has ${backup.keys}`);
     if (bytes !== backup.bytes)
       throw this.#damaged(`it has ${bytes} bytes, and says that it has ${backup.bytes}`);
-    const found = checksum.finish(fieldsOf(backup));
+    const fields = fieldsOf(backup);
+    const found = checksum.finish(this.#isOld ? toOldFields(fields) : fields);
     if (found !== this.#checksum) throw this.#damaged("its checksum fails");
     return { ...backup, checksum: found };
   }

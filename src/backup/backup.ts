@@ -59,7 +59,7 @@ export function backupOf(path: string, fields: ReadonlyMap<string, unknown>): Ba
   if (format !== plainFormat && format !== lifetimesFormat && typeof format === "number")
     throw new KvraftError(
       "FORMAT",
-      `Cannot read the backup "${path}": it has format ${format}, ${plainFormat} and ${lifetimesFormat} are known; ` +
+      `Cannot read the backup "${path}": it has format ${format}, 1 to ${lifetimesFormat} are known; ` +
         "use the build that wrote it",
     );
   if (typeof format !== "number") throw damagedBackup(path, "it says nothing of a format");

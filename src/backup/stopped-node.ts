@@ -11,12 +11,14 @@ import { LevelDB } from "../leveldb/level-db.ts";
 import { assert, unreachable } from "../lib/assert.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { Progress } from "../lib/examination.ts";
-import type { Entry } from "../raft/types.ts";
+import type { Entry, EntryId } from "../raft/types.ts";
 import { Persister } from "../raftlog/persister.ts";
 import { BootMemory } from "../replica/boots/boot-memory.ts";
 import { appliedProblem, condemnationOf, followStore } from "../replica/folder/data-folder.ts";
 import { type FolderIdentity, type Identity, isStarted, readIdentity } from "../replica/folder/identity.ts";
 import type { StateRow } from "./state-row.ts";
+import { readOldIdentity } from "./version-0.1/old-identity.ts";
+import { OldStateMachine } from "./version-0.1/old-state-machine.ts";
 
 export interface StoppedNodeOptions {
   readonly env: Pick<Env, "disk" | "tables">;
@@ -53,7 +55,7 @@ export class StoppedNode {
   readonly #lock: DiskLock;
   readonly #log: Persister;
   readonly #store: LevelDB;
-  readonly #machine: StateMachine;
+  readonly #machine: Replay;
   /** The index of the last log entry to replay. */
   readonly #target: number;
   #index: number;
@@ -68,7 +70,9 @@ export class StoppedNode {
    */
   static open(options: StoppedNodeOptions): StoppedNode {
     const { env, folder } = options;
-    const identity = readFormed(env.disk.exists(folder), readIdentity(env.disk, folder), folder);
+    const old = readOldIdentity(env.disk, folder);
+    if (old?.isMember === false) throw hasNoData(folder);
+    const identity = old ?? readFormed(env.disk.exists(folder), readIdentity(env.disk, folder), folder);
     const lock = env.disk.lock(`${folder}/LOCK`);
     if (lock === undefined)
       throw new KvraftError(
@@ -76,14 +80,19 @@ export class StoppedNode {
         `Cannot back up "${folder}": a server uses it; stop that server, or back up the running cluster without --data-dir`,
       );
     try {
-      return new StoppedNode(options, identity, lock);
+      return new StoppedNode(options, identity, old !== undefined, lock);
     } catch (error) {
       lock.release();
       throw error;
     }
   }
 
-  private constructor(options: StoppedNodeOptions, identity: Identity, lock: DiskLock) {
+  private constructor(
+    options: StoppedNodeOptions,
+    identity: Pick<Identity, "nodeId" | "clusterId">,
+    isOld: boolean,
+    lock: DiskLock,
+  ) {
     const { env, folder, report } = options;
     this.clusterId = identity.clusterId;
     this.#lock = lock;
@@ -112,7 +121,9 @@ export class StoppedNode {
         );
       const { index } = this.#store.applied;
       this.#index = index;
-      this.#machine = new StateMachine(this.#store, index);
+      this.#machine = isOld
+        ? new OldStateMachine(this.#store)
+        : replayOf(new StateMachine(this.#store, index));
       const known = Math.max(index, this.#log.readRaftState().hardState.commit);
       const { lastIndex } = this.#log;
       this.uncommitted = known < lastIndex ? { first: known + 1, last: lastIndex } : undefined;
@@ -134,6 +145,12 @@ export class StoppedNode {
     return this.#log.term(this.#index)!;
   }
 
+  /** The last entry of the log, committed or not. */
+  get last(): EntryId {
+    const index = this.#log.lastIndex;
+    return { index, term: this.#log.term(index)! };
+  }
+
   get revision(): number {
     return this.#machine.revision;
   }
@@ -150,8 +167,10 @@ export class StoppedNode {
   *replay(): Generator<Progress> {
     const from = this.#index;
     while (this.#index < this.#target) {
-      for (const entry of this.#log.slice(this.#index + 1, this.#target + 1, sliceBytesMax))
-        this.#apply(entry);
+      for (const entry of this.#log.slice(this.#index + 1, this.#target + 1, sliceBytesMax)) {
+        this.#machine.apply(entry);
+        this.#index = entry.index;
+      }
       yield { done: this.#index - from, total: this.#target - from };
     }
     this.#machine.save();
@@ -175,24 +194,37 @@ export class StoppedNode {
     this.#log.close();
     this.#lock.release();
   }
+}
 
-  #apply({ kind, index, data }: Entry): void {
-    switch (kind) {
-      case "command":
-        for (let result = this.#machine.applyCommand(index, data); result === undefined; )
-          result = this.#machine.continueCommand();
-        break;
-      case "config":
-        this.#machine.applyConfiguration(index, data);
-        break;
-      case "noop":
-        this.#machine.applyNoop(index);
-        break;
-      default:
-        unreachable(kind);
-    }
-    this.#index = index;
-  }
+/** Applies log entries to a store. */
+interface Replay {
+  readonly revision: number;
+  apply(entry: Entry): void;
+  /** Writes the part of the state that lives in memory to the store. */
+  save(): void;
+}
+
+function replayOf(machine: StateMachine): Replay {
+  return {
+    get revision() {
+      return machine.revision;
+    },
+    apply: ({ kind, index, data }) => {
+      switch (kind) {
+        case "command":
+          for (let result = machine.applyCommand(index, data); result === undefined; )
+            result = machine.continueCommand();
+          return;
+        case "config":
+          return machine.applyConfiguration(index, data);
+        case "noop":
+          return machine.applyNoop(index);
+        default:
+          unreachable(kind);
+      }
+    },
+    save: () => void machine.save(),
+  };
 }
 
 /**
@@ -247,7 +279,11 @@ function readFormed(exists: boolean, identity: FolderIdentity | undefined, folde
       `Cannot back up "${folder}": it was prepared from a backup, and its cluster is not formed yet; use that backup ` +
         `(checksum ${identity.origin.checksum})`,
     );
-  throw new KvraftError(
+  throw hasNoData(folder);
+}
+
+function hasNoData(folder: string): KvraftError {
+  return new KvraftError(
     "IDENTITY",
     `Cannot back up "${folder}": its server is part of no cluster yet, and has no data`,
   );

@@ -27,9 +27,10 @@ export interface Context {
   readonly homeDir: string;
   /**
    * Returns the content of a file, or undefined when the file does not exist. Throws a KvraftError when the file cannot
-   * be read or is longer than `bytesMax`.
+   * be read or is longer than `bytesMax`. With `pipeWaitMs`, also reads /dev/null, and a named pipe that gets a writer in
+   * that time.
    */
-  readFile(path: string, bytesMax: number): Promise<Bytes | undefined>;
+  readFile(path: string, bytesMax: number, pipeWaitMs?: number): Promise<Bytes | undefined>;
   /**
    * Opens a file of any length, to read it in chunks. Returns undefined when the file does not exist. Throws a KvraftError
    * when the file cannot be read.

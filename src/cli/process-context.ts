@@ -1,9 +1,15 @@
 import { fstatSync } from "node:fs";
 import { homedir } from "node:os";
 import { createInterface } from "node:readline";
-import { givenFileChunks, openGivenFile, readGivenFile } from "../env/disk/read-given-file.ts";
+import {
+  givenFileChunks,
+  openGivenFile,
+  readGivenFile,
+  readGivenValue,
+} from "../env/disk/read-given-file.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { askSecret } from "./auth/ask-secret.ts";
+import { isTypedByHand } from "./by-hand.ts";
 import type { Context, Input, Output } from "./context.ts";
 import type { InterruptStatus } from "./exit-status.ts";
 import { exitStatus } from "./exit-status.ts";
@@ -18,7 +24,8 @@ export function processContext(): Context {
     stderr: processOutput(process.stderr),
     environment: { ...Object.fromEntries(own), XDG_CONFIG_HOME, XDG_STATE_HOME },
     homeDir: homedir(),
-    readFile: async (path, bytesMax) => readGivenFile(path, bytesMax),
+    readFile: async (path, bytesMax, pipeWaitMs) =>
+      pipeWaitMs === undefined ? readGivenFile(path, bytesMax) : readGivenValue(path, bytesMax, pipeWaitMs),
     openFile: (path) => {
       const file = openGivenFile(path);
       return file && { bytes: file.bytes, chunks: givenFileChunks(path, file) };
@@ -30,7 +37,8 @@ export function processContext(): Context {
       return makeKVClient(clientEndsOf(servers), {
         ...options,
         timeoutMs,
-        failFast: true,
+        // A script may have started its servers a moment ago.
+        failFast: isTypedByHand() || "tls",
         ...(clusterId && { clusterId }),
       });
     },

@@ -50,8 +50,9 @@ export class ClientCore {
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
 
-  constructor(ends: readonly ClientEnd[], options: KVClientOptions) {
-    checkEnds(ends);
+  constructor(given: readonly ClientEnd[], options: KVClientOptions) {
+    // Clients share no connection: it has one login, and either client would close it for both.
+    const ends = checkEnds(given).map((end) => (end.isUsed ? end.twin() : end));
     const env = options.env ?? realClientEnv();
     const credentials =
       options.tls === undefined
@@ -59,7 +60,7 @@ export class ClientCore {
         : credentialsOf(options.tls);
     this.env = credentials === undefined ? env : { ...env, net: withCredentials(env.net, credentials) };
     if (credentials !== undefined) for (const end of ends) end.useCredentials(credentials);
-    this.timeoutMs = checkTimeout(options.timeoutMs ?? configuredTimeoutOf(ends) ?? defaultTimeoutMs);
+    this.timeoutMs = checkTimeout(options.timeoutMs ?? configuredTimeoutOf(given) ?? defaultTimeoutMs);
     const attemptMs = Math.min(attemptTimeoutMs, this.timeoutMs);
     this.cluster = new ExpectedCluster(
       checkClusterId(options.clusterId) ?? ends.find(isBound)?.wantedClusterId,
@@ -68,7 +69,7 @@ export class ClientCore {
     this.credentials = Credentials.of({ ...options, usesCertificate }, env.clock);
     for (const end of ends) this.#adopt(end);
     this.search = new LeaderSearch(ends, attemptMs, (address) => this.endOf(address), options.pinned);
-    this.search.failsFast = options.failFast === true;
+    this.search.failsFast = options.failFast ?? false;
     const { clock, newName = nanoid } = this.env;
     this.newName = () => newName();
     this.calls = new LeaderCalls({ clock, search: this.search, timeoutMs: this.timeoutMs });

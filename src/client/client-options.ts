@@ -45,12 +45,13 @@ export interface KVClientOptions extends LoginOptions {
   readonly pinned?: boolean;
   /**
    * If true, a call does not retry when every server either has a closed port or has TLS settings that do not match the
-   * client's. The call rejects with `Unreachable` instead. Default: false.
+   * client's. The call rejects with `Unreachable` instead. With "tls", it does so only if at least one server has such TLS
+   * settings, and otherwise waits for servers that are starting. Default: false.
    *
    * The option applies only until the client first connects to a server. After that, calls retry as usual, so that a running
    * program survives a restart of all servers.
    */
-  readonly failFast?: boolean;
+  readonly failFast?: boolean | "tls";
   /** Turns TLS on for all connections. Default: the `tls` of the configuration file. If there is none, no TLS. */
   readonly tls?: TlsOptions | undefined;
   /** The clock and the network. Tests and simulations replace them. Default: the real ones. */

@@ -138,6 +138,8 @@ export type {
   WatchUpdate,
   WriteOptions,
 };
+/** Another name of `KeyRecord`. */
+export type KVRecord = KeyRecord;
 export { clientEndsOf, compare, getClientEnds, KVError, operations, tryConnect };
 
 export interface SnapshotOptions {
@@ -153,8 +155,8 @@ export interface SnapshotOptions {
 
 /**
  * Makes a client of a cluster. `servers` is a URL such as `kvraft://db1:5001,db2:5001`, or the connections that
- * `getClientEnds` or `clientEndsOf` has made. Closing the client closes these connections. Throws TypeError when an
- * argument is not valid, or when a connection belongs to another client.
+ * `getClientEnds` or `clientEndsOf` has made. Closing the client closes these connections. In the place of one that
+ * belongs to another client, the client makes its own. Throws TypeError when an argument is not valid.
  */
 export function makeKVClient(
   servers: string | readonly ClientEnd[],

@@ -86,6 +86,8 @@ export class ClientEnd {
   #cluster: ExpectedCluster | undefined = undefined;
   readonly #name: string;
   #env: ClientEndEnv;
+  /** `#env` without the credentials that a client has added. */
+  readonly #givenEnv: ClientEndEnv;
   readonly #hello: Hello;
   readonly #options: ClientEndOptions;
   readonly #linkOptions: LinkOptions;
@@ -100,7 +102,7 @@ export class ClientEnd {
   #attempt: { cancel(): void } | undefined = undefined;
   #redial: Timer | undefined = undefined;
   #dialledAtMs = 0;
-  #isPortClosed = false;
+  #lastFailure: DialFailure["kind"] | undefined = undefined;
   readonly #silence: Silence;
   /** The timer for the next check whether the peer still responds. */
   #check: Timer | undefined = undefined;
@@ -123,6 +125,7 @@ export class ClientEnd {
     this.address = address;
     this.#name = formatAddress(address);
     this.#env = env;
+    this.#givenEnv = env;
     this.#hello = hello;
     this.#options = options;
     this.#linkOptions = {
@@ -141,9 +144,14 @@ export class ClientEnd {
     return this.#hello.clusterId;
   }
 
-  /** Whether this `ClientEnd` is closed or already belongs to a `KVClient`. A new `KVClient` accepts only unused ones. */
+  /** Whether this `ClientEnd` is closed or already belongs to a `KVClient`. */
   get isUsed(): boolean {
     return this.#cluster !== undefined || this.#closed !== undefined;
+  }
+
+  /** Returns a new `ClientEnd` that is as this one was when it was made. */
+  twin(): ClientEnd {
+    return new ClientEnd(this.#givenEnv, this.address, this.#hello, this.#options);
   }
 
   /** Allows only servers of `cluster` from now on. Disconnects if the current server belongs to a different cluster. */
@@ -158,7 +166,12 @@ export class ClientEnd {
    * because the check of TLS or of the cluster key failed.
    */
   get isPortClosed(): boolean {
-    return this.#isPortClosed && this.#reply === undefined;
+    return this.hasWrongCredentials || (this.#lastFailure === "no-listener" && this.#reply === undefined);
+  }
+
+  /** The second case of `isPortClosed`, which does not pass when a server has finished its start. */
+  get hasWrongCredentials(): boolean {
+    return this.#lastFailure === "credentials" && this.#reply === undefined;
   }
 
   get credentials(): DialCredentials | undefined {
@@ -385,7 +398,7 @@ export class ClientEnd {
 
   #failed(outcome: DialFailure): void {
     this.#attempt = undefined;
-    this.#isPortClosed = outcome.kind === "no-listener" || outcome.kind === "credentials";
+    this.#lastFailure = outcome.kind;
     // This dial may have tried to replace a connection that is open but does not answer. If the port is now closed, or the
     // server refused the dial, that old connection will never recover. So drop it.
     if (outcome.kind === "no-listener" || outcome.kind === "answer") this.#retire(outcome.text);

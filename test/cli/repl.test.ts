@@ -36,6 +36,24 @@ describe("commands from a pipe", () => {
     expect(await pipe(new World(), text)).toEqual({ status: 0, out: "a\t#fff\n#\n", err: "" });
   });
 
+  test("may have keys and values that look like flags or comments, where nothing else makes sense", async () => {
+    for (const [key, value] of [
+      ["flag", "-x"],
+      ["#", "1"],
+      ["-k", "--v"],
+      ["--", "--"],
+      ["#", "#"],
+      ["a", "--hex"],
+    ]) {
+      const text = `put ${key} ${value}\nget ${key}\nDEL ${key}\nget ${key}\n`;
+      expect(await pipe(new World(), text), text).toEqual({
+        status: 0,
+        out: `${value}\n`,
+        err: "key not found\n",
+      });
+    }
+  });
+
   test("may have values of several lines, also in a transaction", async () => {
     const text = `put "a\n" '1\n\n# "2\nexit'\nget "a\\n"\ntxn\nput b "x\nend\n"\nend\nget b`;
     expect(await pipe(new World(), text)).toEqual({ status: 0, out: '1\n\n# "2\nexit\nx\nend\n\n', err: "" });

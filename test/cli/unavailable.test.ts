@@ -1,5 +1,5 @@
 import { expect, test } from "bun:test";
-import { clientEndsOf, KVClient } from "../../src/client/kv-client.ts";
+import { clientEndsOf, KVClient, type KVRecord } from "../../src/client/kv-client.ts";
 import { formatAddress } from "../../src/lib/address.ts";
 import { World as Cluster } from "../server/world.ts";
 import { World as Shell } from "./world.ts";
@@ -46,6 +46,18 @@ test("a client that has failed at once tries all ports again, and later outlasts
   for (const place of [0, 1, 2]) cluster.machines[place]!.crash();
   cluster.clock.after(1000, () => cluster.start());
   expect(await cluster.wait(Promise.all([client.get("a"), client.get("lost")]))).toEqual(["1", undefined]);
+});
+
+test("two clients on the same ends both work, and one outlives the other", async () => {
+  const { cluster } = stage();
+  cluster.start();
+  const env = { clock: cluster.clock, net: cluster.net };
+  const ends = clientEndsOf(cluster.addresses, env);
+  const [first, second] = [new KVClient(ends, { env }), new KVClient(ends, { env })];
+  await cluster.wait(Promise.all([first.put("a", "1"), second.put("b", "2")]));
+  await cluster.wait(first.close());
+  const record: KVRecord | undefined = await cluster.wait(second.getRecord("a"));
+  expect(record?.count).toBe(1);
 });
 
 test("a duplicate of a client works after the first client is closed", async () => {

@@ -69,16 +69,6 @@ test("a member whose id is not valid is refused before any request is sent", asy
   await client.close();
 });
 
-test("ends of another client are refused, because either client would close them for both", async () => {
-  const given = ends();
-  const client = makeKVClient(given);
-  const wanted = "the end of 127.0.0.1:9 belongs to another client, or was closed";
-  expect(() => makeKVClient(given)).toThrow(new RegExp(wanted));
-  await client.close();
-  expect(() => makeKVClient(given)).toThrow(new RegExp(wanted));
-  await makeKVClient(ends()).close();
-});
-
 test("servers are given as a URL, as a list in one text, or as a list of addresses", () => {
   const forms = [
     "kvraft://a:1,[::1]:2",

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvraft } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
-import { cleanUp } from "./processes.ts";
+import { cleanUp, track } from "./processes.ts";
 
 // Goal: a command never hangs on a file that the user names, also when it is an empty pipe, an endless device or a
 // folder.
@@ -38,12 +38,25 @@ for (const [what, command] of Object.entries(commands))
       name.startsWith("/") || name === ""
         ? name
         : join(cluster.folder, name) + (name.endsWith("/") ? "/" : "");
-    const servers = what === "a value" || what === "a backup to write" ? ["-e", cluster.endpoints] : [];
+    const servers =
+      what === "a value" || what === "a backup to write"
+        ? ["-e", cluster.endpoints, "--timeout", "200ms"]
+        : [];
     const { code, stdout, stderr } = await kvraft([...servers, ...command(path)], { timeoutMs: 5_000 });
     expect([code, stdout]).toEqual([2, ""]);
     expect(stderr).toMatch(/^(kvraft:|\S+Z error) /);
     expect(stderr).not.toContain("bug");
   });
+
+test("a value is read from /dev/null, and from a named pipe whose writer comes later", async () => {
+  const put = (key: string, path: string) => kvraft(["-e", cluster.endpoints, "put", key, `@${path}`]);
+  const pipe = join(cluster.folder, "pipe");
+  const writer = track(Bun.spawn(["sh", "-c", 'sleep 0.3; printf late > "$0"', pipe]));
+  expect([(await put("piped", pipe)).stderr, (await put("empty", "/dev/null")).stderr]).toEqual(["", ""]);
+  await writer.exited;
+  await using client = cluster.client();
+  expect([await client.get("piped"), await client.get("empty")]).toEqual(["late", ""]);
+});
 
 test("a value and a configuration are read from descriptors that the shell has opened", async () => {
   const script = `"$0" -e "$1" put key @<(printf piped) && "$0" -c <(printf "servers: [$2]") get key`;

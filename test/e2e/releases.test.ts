@@ -1,10 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { cpSync, readdirSync, writeFileSync } from "node:fs";
+import { cpSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { clientEndsOf, makeKVClient } from "../../src/client/kv-client.ts";
 import { kvraft } from "./binary.ts";
 import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder } from "./processes.ts";
+import { releases, runPrintedCommands, upgradableReleases } from "./release-programs.ts";
 import { ServerProcess } from "./server-process.ts";
 
 afterAll(cleanUp);
@@ -15,8 +16,6 @@ afterAll(cleanUp);
 //
 // The data folder belonged to a server that was killed with -9. Its last two writes are only in the log. The backup was
 // made before these two writes.
-
-const releases = join(import.meta.dir, "releases");
 
 /** The value and the number of versions of each key. */
 const inBackup = {
@@ -54,7 +53,7 @@ function serverWith(folder: string, port: number, dataDir: string): ServerProces
   return new ServerProcess(path, join(folder, `${port}.txt`));
 }
 
-for (const version of readdirSync(releases))
+for (const version of upgradableReleases)
   test(`a data folder and a backup of version ${version} can be used`, async () => {
     const folder = temporaryFolder();
     const [port, otherPort] = freePorts(2) as [number, number];
@@ -76,3 +75,30 @@ for (const version of readdirSync(releases))
     await expectLease(otherPort, version);
     expect(await restored.stop()).toBe(0);
   });
+
+test("a backup of version 0.1.0 is inspected and restored, also with --token", async () => {
+  const backup = join(releases, "0.1.0", "backup.kvraft");
+  expect(await kvraft(["snapshot", "inspect", backup])).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/level 1\ncontent: 7 keys.*by kvraft 0\.1\.0/s),
+  });
+  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
+  const server = serverWith(folder, port, join(folder, "restored"));
+  expect((await kvraft(["snapshot", "restore", backup, server.configPath, "--token", "drill"])).code).toBe(0);
+  server.start();
+  await expectContent(port, inBackup);
+  expect(await server.stop()).toBe(0);
+});
+
+test("a server that meets a folder of version 0.1.0 prints commands that migrate it", async () => {
+  const [folder, port] = [temporaryFolder(), freePorts(1)[0]!];
+  const dataDir = join(folder, "it's $old");
+  cpSync(join(releases, "0.1.0", "folder"), dataDir, { recursive: true });
+  const server = serverWith(folder, port, dataDir);
+  const refusal = await kvraft(["server", server.configPath]);
+  expect(refusal.code).toBe(2);
+  await runPrintedCommands(refusal.stderr, 3);
+  server.start();
+  await expectContent(port, inFolder);
+  expect(await server.stop()).toBe(0);
+});

@@ -1,11 +1,11 @@
 import { afterAll, expect, test } from "bun:test";
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
 import { operations } from "kvraft";
 import { supportedLevel } from "../../src/kv/level.ts";
 import { binary } from "./binary.ts";
 import { Cluster } from "./cluster.ts";
 import { cleanUp } from "./processes.ts";
+import { programOf, unpack, upgradableReleases } from "./release-programs.ts";
 import { until } from "./wait.ts";
 import { Workload } from "./workload.ts";
 
@@ -16,11 +16,16 @@ import { Workload } from "./workload.ts";
 
 afterAll(cleanUp);
 
-const releases = join(import.meta.dir, "releases");
-const programs = readdirSync(releases).filter((version) => existsSync(programOf(version)));
+const programs = upgradableReleases.filter((version) => existsSync(programOf(version)));
 
 /** The level of each release. */
-const levels: Record<string, number> = { "0.2.0": 1, "0.3.0": 2, "0.4.0": 3 };
+const levels: Record<string, number> = {
+  "0.2.0": 1,
+  "0.2.0+d26e0499": 1,
+  "0.3.0": 2,
+  "0.4.0": 3,
+  "0.5.0": 4,
+};
 
 test("each earlier release has its program", () => expect(programs.toSorted()).toEqual(Object.keys(levels)));
 
@@ -47,8 +52,10 @@ for (const version of programs)
 
     for (const [index, server] of cluster.servers.entries()) {
       await awaitLevel(cluster, level);
-      await expectTooOld(client.users.add(root.user, root.password));
-      await expectTooOld(client.roles.add("early"));
+      if (level < 4) {
+        await expectTooOld(client.users.add(root.user, root.password));
+        await expectTooOld(client.roles.add("early"));
+      }
       if (level < 3) {
         await expectTooOld(client.put("early", "1", { ttlMs: 1000 }));
         await expectTooOld(client.lock("early"));
@@ -102,23 +109,4 @@ async function awaitLevel(cluster: Cluster, wanted: number): Promise<void> {
   await until(`level ${wanted} on all servers`, async () =>
     (await client.status()).every(({ level }) => level === wanted),
   );
-}
-
-function programOf(version: string): string {
-  return join(releases, version, "kvraft.js.gz");
-}
-
-/**
- * Writes a script that runs the program of a release. Returns the path of the script. The threads of the program run the
- * file `main.ts` in the folder above it.
- */
-function unpack(version: string, folder: string): string {
-  const inner = join(folder, "release", "program");
-  mkdirSync(inner, { recursive: true });
-  const [program, script] = [join(inner, "main.js"), join(folder, "release", `kvraft-${version}`)];
-  writeFileSync(program, Bun.gunzipSync(readFileSync(programOf(version))));
-  writeFileSync(join(folder, "release", "main.ts"), 'import "./program/main.js";\n');
-  writeFileSync(script, `#!/bin/sh\nexec "${process.execPath}" "${program}" "$@"\n`);
-  chmodSync(script, 0o755);
-  return script;
 }

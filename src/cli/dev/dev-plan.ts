@@ -4,6 +4,7 @@ import { type Address, formatAddress } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 import { configText } from "../endpoints.ts";
+import type { StartingServer } from "../snapshot/migration.ts";
 
 /** The cluster that `dev` starts. */
 export interface DevPlan {
@@ -25,6 +26,8 @@ export interface DevWorld {
   readonly isFree: (port: number) => boolean;
   /** Returns the id of the cluster that a server's data folder belongs to, or undefined when it belongs to none yet. */
   readonly clusterOf: (serverFolder: string) => string | undefined;
+  /** Throws if the data folders of these servers need a migration. */
+  readonly checkFolders?: (servers: readonly StartingServer[]) => void;
 }
 
 const host = "127.0.0.1";
@@ -55,6 +58,12 @@ export async function planDevCluster(
       `Cannot run ${nodesWanted} nodes in ${JSON.stringify(dataDir)}: the folder holds a cluster of ${kept.length}; ` +
         `leave out --nodes, or choose another --data-dir`,
     );
+  world.checkFolders?.(
+    (kept ?? []).map((_, me) => ({
+      dataDir: serverFolder(dataDir, me),
+      configPath: devConfigPath(dataDir, me),
+    })),
+  );
   const clusterId = kept === undefined ? undefined : keptCluster(dataDir, kept, world);
   if (kept !== undefined && clusterId !== undefined) {
     checkPorts(dataDir, kept, world.isFree);

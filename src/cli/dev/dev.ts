@@ -110,7 +110,12 @@ function folderOf(call: Call): string {
 async function planOf(context: Context, call: Call, dataDir: string): Promise<DevPlan> {
   const nodes = call.flags.get("nodes");
   const count = typeof nodes === "string" ? parseNodes(nodes) : undefined;
-  return planDevCluster(context, dataDir, count, { isFree: isPortFree, clusterOf });
+  const { refuseOldFolders } = await import("../snapshot/migration.ts");
+  return planDevCluster(context, dataDir, count, {
+    isFree: isPortFree,
+    clusterOf,
+    checkFolders: (servers) => refuseOldFolders(servers, false),
+  });
 }
 
 function announce(context: Context, plan: DevPlan): void {

@@ -1,6 +1,7 @@
 import type { GivenLifetime } from "../../client/arguments/given-lifetime.ts";
 import { compare } from "../../client/writes/comparisons.ts";
 import { operations } from "../../client/writes/operations.ts";
+import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { checkText, usageError } from "../args.ts";
@@ -130,7 +131,7 @@ async function readValue(context: Context, call: Call): Promise<Bytes> {
   if (!text.startsWith("@")) return decodeArgument(text, encoding, "value");
   const path = text.slice(1);
   checkText(path, putCommand);
-  const content = await context.readFile(path, inputBytesMax);
+  const content = await context.readFile(path, inputBytesMax, call.settings.timeoutMs ?? defaultTimeoutMs);
   if (content === undefined)
     throw new KvraftError(
       "NOT_FOUND",

@@ -31,12 +31,13 @@ const byteByEscape = new Map([
   [0x61, 0x07], // a
 ]);
 
-export function splitWords(line: Bytes): Split {
+/** Without `hasComments`, a # is an ordinary byte. */
+export function splitWords(line: Bytes, hasComments = true): Split {
   const words: Bytes[] = [];
   let at = 0;
   for (;;) {
     while (at < line.length && isBlank(line[at]!)) at++;
-    const isComment = line[at] === numberSign && (words.length === 0 || line[at + 1] === 0x20);
+    const isComment = hasComments && line[at] === numberSign && (words.length === 0 || line[at + 1] === 0x20);
     if (at === line.length || isComment) return { ok: true, words };
     const word: number[] = [];
     while (at < line.length && !isBlank(line[at]!)) {

@@ -18,7 +18,7 @@ import { helpCommand, promptHelp } from "../help.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
-import { splitWords } from "./quoting.ts";
+import { type Split, splitWords } from "./quoting.ts";
 import { withShortLines } from "./short-lines.ts";
 
 /** The terminal of the interactive prompt. `ask` lets a command ask a question, for example to confirm a deletion. */
@@ -136,9 +136,9 @@ export class ReplSession {
       split.ok || split.openQuote === undefined ? undefined : new OpenQuote(split.openQuote, line);
     if (this.#quote !== undefined) return exitStatus.done;
     terminal?.remember(fromUtf8(line));
-    const words = split.ok ? split.words.map(escapeBytes) : [];
-    if (words.length > 0) words[0] = words[0]!.toLowerCase();
-    if (this.#transaction !== undefined) return this.#continueTransaction(line, words, terminal);
+    const typed = wordsOf(split);
+    if (this.#transaction !== undefined) return this.#continueTransaction(line, typed, terminal);
+    const words = this.#literalWords(line, typed) ?? typed;
     this.#flags = flagsIn(words, this.#known);
     if (!split.ok) throw new KvraftError("USAGE", `Cannot read the line: ${split.problem}`);
     return words.length === 0 ? exitStatus.done : withoutProgramName(() => this.#runWords(words, terminal));
@@ -158,6 +158,30 @@ export class ReplSession {
     if (this.#quote !== undefined) throw this.#quote.error;
     if (this.#transaction !== undefined)
       throw new KvraftError("USAGE", "Cannot run the transaction: found the end of the input, wanted end");
+  }
+
+  /**
+   * Reads `put KEY VALUE`, `get KEY` and `delete KEY` without flags and comments, if the line makes no sense with them.
+   * Examples: `put flag -x`, `put # 1`. Returns undefined for every other line.
+   */
+  #literalWords(line: Bytes, typed: readonly string[]): string[] | undefined {
+    const wanted = literalCounts.get(typed[0] ?? "");
+    if (wanted === undefined || this.#isComplete(typed, wanted)) return undefined;
+    const [name = "", ...rest] = wordsOf(splitWords(line, false));
+    return rest.length === wanted ? [name, "--", ...rest] : undefined;
+  }
+
+  /** Whether the words are a valid command with `count` keys and values, or with a flag in the place of one. */
+  #isComplete(words: readonly string[], count: number): boolean {
+    try {
+      const parsed = parseCommandLine(words, this.#known, promptFlags);
+      if (parsed.kind !== "call") return true;
+      const { positionals, flags } = parsed.call;
+      return positionals.length >= count || flags.size > 0;
+    } catch (error) {
+      if (error instanceof UsageError) return false;
+      throw error;
+    }
   }
 
   get #format(): Settings["format"] {
@@ -250,6 +274,20 @@ export class ReplSession {
     if (topic === undefined) this.#context.stdout.write(lineHelp);
     return exitStatus.done;
   }
+}
+
+/** The commands whose keys and values may look like flags or comments, with the number of these. */
+const literalCounts: ReadonlyMap<string, number> = new Map([
+  ["put", 2],
+  ["get", 1],
+  ["delete", 1],
+  ["del", 1],
+]);
+
+/** Returns the words of a line, with the command in lower case. */
+function wordsOf(split: Split): string[] {
+  const words = split.ok ? split.words.map(escapeBytes) : [];
+  return words.map((word, at) => (at === 0 ? word.toLowerCase() : word));
 }
 
 const lineFeed = Uint8Array.of(0x0a);

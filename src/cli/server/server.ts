@@ -141,8 +141,10 @@ async function runWithLog(context: Context, source: ServerSource, options: RunOp
     return await runServer(context, source, config, serverLog, options);
   } catch (error) {
     if (!(error instanceof KvraftError)) throw error;
-    // A configuration can have several problems. Each one gets its own line.
-    for (const line of error.code === "CONFIG" ? error.message.split("\n") : [error.message])
+    // A configuration can have several problems, and a migration several commands. Each one gets its own line.
+    for (const line of error.code === "CONFIG" || error.code === "FORMAT"
+      ? error.message.split("\n")
+      : [error.message])
       serverLog.log("error", line);
     // A later start may succeed without a change of the configuration, so systemd must be allowed to try again.
     const isTemporary = error.code === "NO_ADDRESS" || error.code === "NO_SPACE";
@@ -173,7 +175,12 @@ async function runServer(
       log,
       ...(join === undefined ? {} : { join }),
     };
-    const server = await startKVServer(config, options);
+    const server = await startKVServer(config, options).catch(async (error: unknown) => {
+      if (!(error instanceof KvraftError) || error.code !== "FORMAT") throw error;
+      const { refuseOldFolders } = await import("../snapshot/migration.ts");
+      refuseOldFolders([{ dataDir: config.dataDir, configPath: source.path }], config.servers.length > 1);
+      throw error;
+    });
     await serveHttp(server, config, log);
     reload.serve(server);
     stopRequest.serve(server);

@@ -20,6 +20,7 @@ export const snapshotRestoreCommand: Command = {
       value: "DIR",
       summary: "the data folder to make (default: dataDir in the configuration)",
     },
+    { name: "token", value: "TEXT", summary: "not needed: each restore makes a cluster with a new id" },
   ],
   details: [
     "1. Run this command once for each server of the new cluster, with the same backup and the server's configuration.",

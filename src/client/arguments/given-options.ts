@@ -2,18 +2,9 @@
 import { type Address, formatAddress, parseAddress, splitServers } from "../../lib/address.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 
-/**
- * Returns `given`. Throws TypeError unless it is a list of at least one ClientEnd (the connection to one server). Also
- * throws TypeError when a ClientEnd belongs to another client, because that client may close it at any time.
- */
+/** Returns `given`. Throws TypeError unless it is a list of at least one ClientEnd (the connection to one server). */
 export function checkEnds(given: readonly ClientEnd[]): readonly ClientEnd[] {
   const isList = Array.isArray(given) && given.length > 0 && given.every((end) => end instanceof ClientEnd);
-  const used = isList ? given.find((end) => end.isUsed) : undefined;
-  if (used !== undefined)
-    throw new TypeError(
-      `Cannot make a client: the end of ${formatAddress(used.address)} belongs to another client, or was closed; make new ` +
-        "ends for each client",
-    );
   if (isList) return given;
   throw new TypeError(
     `Cannot make a client of ${shown(given)}: wanted a list with at least one end, for example ` +

@@ -50,7 +50,7 @@ export type SearchFailure = Pick<Failure, "leader" | "isLate" | "isDialling" | "
  */
 export class LeaderSearch {
   /** The client option `failFast`: give up instead of retrying if no server is listening. See `takeClosedPorts`. */
-  failsFast = false;
+  failsFast: boolean | "tls" = false;
   /** The most recent failure of a request to each server, for error messages. Cleared when a request succeeds. */
   readonly #failureByEnd = new Map<ClientEnd, Pick<Failure, "code" | "text">>();
   /** The servers that were passed to the client's constructor. Their connections stay open even if they are not members. */
@@ -272,6 +272,7 @@ export class LeaderSearch {
   takeClosedPorts(): string | undefined {
     if (!this.failsFast || !this.#ends.every((end) => end.isPortClosed && this.#failureByEnd.has(end)))
       return undefined;
+    if (this.failsFast === "tls" && !this.#ends.some((end) => end.hasWrongCredentials)) return undefined;
     const reason = this.report ?? this.#failureByEnd.get(this.current)!.text;
     this.#failureByEnd.clear();
     this.#failures = 0;

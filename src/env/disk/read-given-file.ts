@@ -18,7 +18,47 @@ export interface GivenFile {
  */
 export function readGivenFile(path: string, bytesMax: number): Bytes | undefined {
   const file = openGivenFile(path);
-  if (file === undefined) return undefined;
+  return file && readToEnd(path, file, bytesMax);
+}
+
+/**
+ * Like `readGivenFile`, but also reads /dev/null and a named pipe. Throws a KvraftError (IO_ERROR) if no process opens the
+ * pipe for writing within `waitMs`.
+ */
+export async function readGivenValue(
+  path: string,
+  bytesMax: number,
+  waitMs: number,
+): Promise<Bytes | undefined> {
+  // `readGivenFile` reports why a path cannot be looked at.
+  const found = await fs.promises.stat(path).catch(() => undefined);
+  if (found?.isCharacterDevice() && found.rdev === fs.statSync("/dev/null").rdev) return new Uint8Array(0);
+  if (!found?.isFIFO() || isOpenDescriptor(path)) return readGivenFile(path, bytesMax);
+  return readToEnd(path, { descriptor: await openPipe(path, waitMs), bytes: 0 }, bytesMax);
+}
+
+/** fifo(7): opening a pipe for reading blocks until it has a writer. So after `waitMs` this process becomes the writer. */
+function openPipe(path: string, waitMs: number): Promise<number> {
+  return new Promise((resolve, reject) => {
+    const ignore = () => {};
+    let opened: (descriptor: number) => void = resolve;
+    const timer = setTimeout(() => {
+      opened = (descriptor) => fs.close(descriptor, ignore);
+      fs.open(path, fs.constants.O_WRONLY | fs.constants.O_NONBLOCK, (error, writer) => {
+        if (error === null) fs.close(writer, ignore);
+        const why = `it is a named pipe, and no process has opened it for writing within ${waitMs} ms`;
+        reject(new KvraftError("IO_ERROR", `Cannot read ${JSON.stringify(path)}: ${why}; raise --timeout`));
+      });
+    }, waitMs);
+    fs.open(path, "r", (error, descriptor) => {
+      clearTimeout(timer);
+      if (error === null) opened(descriptor);
+      else reject(failedRead(path, error));
+    });
+  });
+}
+
+function readToEnd(path: string, file: GivenFile, bytesMax: number): Bytes {
   const chunks: Bytes[] = [];
   let length = 0;
   for (const chunk of givenFileChunks(path, file)) {

@@ -118,6 +118,12 @@ export function readIdentity(disk: Disk, folder: string): FolderIdentity | undef
   if (bytes === undefined) return undefined;
   try {
     if (bytes.length < 9 || readU32(bytes, 0) !== magic) throw new DecodeError("it does not begin with KVID");
+    if (isOfVersion01(bytes))
+      throw new KvraftError(
+        "FORMAT",
+        `Cannot use "${folder}": kvraft 0.1 wrote it; save it with "kvraft snapshot save FILE --data-dir FOLDER ` +
+          '--uncommitted", move it away, and make a new folder with "kvraft snapshot restore FILE CONFIG"',
+      );
     if (bytes[4] !== version)
       throw new KvraftError(
         "FORMAT",
@@ -132,6 +138,16 @@ export function readIdentity(disk: Disk, folder: string): FolderIdentity | undef
       `Cannot read "${folder}/${fileName}": ${error.message}; ${replaceNodeAdvice}`,
     );
   }
+}
+
+/** Whether these bytes are an undamaged identity file of version 0.1. `backup/version-0.1` reads such folders. */
+export function isOfVersion01(bytes: Uint8Array): boolean {
+  return bytes.length >= 9 && readU32(bytes, 0) === magic && bytes[4] === 2 && hasChecksum(bytes);
+}
+
+function hasChecksum(bytes: Uint8Array): boolean {
+  const end = bytes.length - 4;
+  return crc32(bytes.subarray(0, end), magic) === readU32(bytes, end);
 }
 
 /** Writes the identity, and returns when it is durable. */
@@ -159,10 +175,8 @@ const version = 5;
 const magic = 0x4449_564b;
 
 function decode(bytes: Uint8Array): FolderIdentity {
-  const end = bytes.length - 4;
-  if (crc32(bytes.subarray(0, end), magic) !== readU32(bytes, end))
-    throw new DecodeError("its checksum fails");
-  const reader = new ByteReader(bytes, 5, end);
+  if (!hasChecksum(bytes)) throw new DecodeError("its checksum fails");
+  const reader = new ByteReader(bytes, 5, bytes.length - 4);
   const state = states[reader.u8()];
   if (state === undefined) throw new DecodeError("its state is unknown");
   const identity = {

@@ -1,0 +1,64 @@
+/** Tells how to carry the data of version 0.1 over. No server starts on its folders, but a backup can be made of them. */
+import { StoppedNode } from "../../backup/stopped-node.ts";
+import { readOldIdentity } from "../../backup/version-0.1/old-identity.ts";
+import { BunDisk } from "../../env/disk/bun-disk.ts";
+import { SqliteTables } from "../../env/tables/sqlite-tables.ts";
+import { KvraftError } from "../../lib/error.ts";
+
+/** A server that is about to start. `configPath` is undefined if its settings come from the environment. */
+export interface StartingServer {
+  readonly dataDir: string;
+  readonly configPath: string | undefined;
+}
+
+/**
+ * Throws a KvraftError (FORMAT) with the commands that migrate `servers`, if one of their folders is of version 0.1.
+ * `hasOthers` says whether the cluster has further servers, whose folders are elsewhere.
+ */
+export function refuseOldFolders(servers: readonly StartingServer[], hasOthers: boolean): void {
+  const disk = new BunDisk();
+  const old = servers.flatMap(({ dataDir }) => {
+    const identity = readOldIdentity(disk, dataDir);
+    return identity === undefined ? [] : [{ dataDir, ...identity }];
+  });
+  if (old[0] === undefined) return;
+  const moves = old.map(({ dataDir }) => `mv ${word(dataDir)} ${word(`${dataDir}-0.1`)}`);
+  const source = mostAdvanced(old.filter(({ isMember }) => isMember).map(({ dataDir }) => dataDir));
+  const cannot = `Cannot use ${JSON.stringify(old[0].dataDir)}: kvraft 0.1 wrote it`;
+  if (source === undefined) throw refusal(`${cannot}, and it holds no data; move it away:`, moves);
+  const backup = word(`${source}-0.1.kvraft`);
+  const others = hasOthers
+    ? " Stop all servers first, and run the first command for each. Then restore the same backup on all of them: the one " +
+      "with the highest term, and of those the one with the highest entry."
+    : "";
+  throw refusal(`${cannot}.${others} These commands carry its data over:`, [
+    `kvraft snapshot save ${backup} --data-dir ${word(source)} --uncommitted`,
+    ...moves,
+    ...servers.map(
+      ({ configPath }) => `kvraft snapshot restore ${backup} ${configPath ? word(configPath) : ""}`,
+    ),
+  ]);
+}
+
+function refusal(text: string, commands: readonly string[]): KvraftError {
+  return new KvraftError("FORMAT", [text, ...commands.map((command) => `  ${command.trim()}`)].join("\n"));
+}
+
+/** Returns the folder whose log would win an election. That log has every acknowledged write. */
+function mostAdvanced(folders: readonly string[]): string | undefined {
+  if (folders.length < 2) return folders[0];
+  const env = { disk: new BunDisk(), tables: new SqliteTables() };
+  const ends = folders.map((folder) => {
+    const node = StoppedNode.open({ env, folder, withUncommitted: true, report: () => {} });
+    const { last } = node;
+    node.close();
+    return { folder, ...last };
+  });
+  return ends.sort((a, b) => b.term - a.term || b.index - a.index)[0]?.folder;
+}
+
+/** Returns a path as one word of a shell, which no command takes for a flag. */
+function word(path: string): string {
+  const text = path.startsWith("-") ? `./${path}` : path;
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
+}
