@@ -20,7 +20,10 @@ export function drawSlowDisks(plan: Plan, prng: Prng): Plan {
   const machines = prng.chance(1, 3)
     ? slow.machines.map((each) => ({ ...each, writeMsMin: 5 }))
     : slow.machines;
-  return { ...slow, machines, incidents, lastSilence: undefined };
+  const programs = plan.programs?.map((program) => ({ ...program, timeoutMs: defaultTimeoutMs }));
+  // The timeouts of guests and of holders of a lock are too short for such disks.
+  const actors = { guests: 0, lockHolders: [], ...(programs && { programs }) };
+  return { ...slow, ...actors, machines, incidents, lastSilence: undefined };
 }
 
 const besideSlowDisks = new Set<Incident["kind"]>([

@@ -33,6 +33,8 @@ export interface HolderWorld {
   readonly checker: LifetimeChecker;
   /** The rate of the fastest clock of a server. */
   readonly rateMax: number;
+  /** How much longer a call may take because all disks are slow, in ms. */
+  readonly slownessMs: number;
 }
 
 /**
@@ -157,11 +159,12 @@ export class LeaseHolder {
 
   /** Returns the payload of a command with the status OK. After any other outcome, the next call goes to the next member. */
   async #call(command: Bytes): Promise<Bytes | undefined> {
+    const timeoutMs = callMsMax + this.#world.slownessMs;
     const write = (body: ByteWriter) => {
-      encodeRequestHead(body, callMsMax, mayForward);
+      encodeRequestHead(body, timeoutMs, mayForward);
       body.raw(command);
     };
-    const result = await this.#ends[this.#at]!.call(method.propose, write, callMsMax);
+    const result = await this.#ends[this.#at]!.call(method.propose, write, timeoutMs);
     if (!result.ok || statusOf(result.body[0]!) !== "OK") {
       this.#at = (this.#at + 1) % this.#ends.length;
       return undefined;

@@ -29,6 +29,7 @@ export class LevelProber {
   readonly #ends: readonly ClientEnd[];
   /** The place in `#ends` of the next try. */
   #next: number;
+  readonly #tryMs: number;
 
   constructor(
     timeline: Timeline,
@@ -36,7 +37,9 @@ export class LevelProber {
     addresses: readonly Address[],
     login: LoginOptions,
     prng: Prng,
+    slownessMs: number,
   ) {
+    this.#tryMs = tryMsMax + slownessMs;
     this.#process = new SimProcess(timeline, { name: "prober" });
     const env = { clock: this.#process, net: net.of(this.#process, "prober") };
     this.#ends = endsWithLogin(env, addresses, login);
@@ -58,10 +61,10 @@ export class LevelProber {
     const result = await end.call(
       method.propose,
       (body) => {
-        encodeRequestHead(body, tryMsMax);
+        encodeRequestHead(body, this.#tryMs);
         encodeCommand(body, { type: "test", timeMs: 0, session: undefined, ...nobody });
       },
-      tryMsMax,
+      this.#tryMs,
     );
     return result.ok ? statusOf(new ByteReader(result.body).u8()) : undefined;
   }

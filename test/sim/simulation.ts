@@ -173,14 +173,16 @@ export class Simulation implements Observer {
     const operated = { timeline, net, trace, machines, addresses, idOf, asked, isWise, login: admin };
     this.#operator = new SimOperator(operated, prng.fork());
     this.#prng = prng;
-    if (hasUpgrades(plan)) this.#prober = new LevelProber(timeline, net, addresses, admin, prng.fork());
+    const slownessMs = 3 * (plan.slowWriteMs ?? 0);
+    if (hasUpgrades(plan))
+      this.#prober = new LevelProber(timeline, net, addresses, admin, prng.fork(), slownessMs);
     this.#programs = (plan.programs ?? []).map(
       (program, place) =>
         new SimProgram({ ...world, login: admin }, this.databaseHistory, place, program, prng.fork()),
     );
     const rateMax = Math.max(1, ...plan.machines.map(({ clockRate }) => clockRate));
     this.#leaderChanges = new LeaderChangeChecker(rateMax, base?.leaseMs ?? 0);
-    const held = { ...world, checker: this.#state.lifetimes, rateMax };
+    const held = { ...world, checker: this.#state.lifetimes, rateMax, slownessMs };
     this.#holders = Array.from(
       { length: plan.holders ?? 0 },
       (_, place) => new LeaseHolder(held, place, prng.fork()),
