@@ -71,23 +71,24 @@ test("the audit log records a request without credentials", async () => {
 test("a member that has not applied the users yet answers the right password with 503, not with 401", async () => {
   const world = await HttpWorld.start(3);
   const at = world.follower;
+  const others = world.machines.filter((machine) => machine !== at);
+  at.crash("kept");
   const { users, auth } = world.client();
-  await world.wait(auth.status());
-  const release = world.leader!.holdTo(at);
   await world.wait(users.add("root", "secret"));
   await world.wait(users.grant("root", "admin"));
   await world.wait(auth.enable());
-  const ask = () =>
-    Promise.all(
-      [
-        world.send("PUT /v1/kv/key", { ...as("root"), at, body: "1" }),
-        world.send("POST /v1/login", { at, body: '{"user": "root", "password": "secret"}' }),
-      ].map(async (request) => (await request.end()).status),
-    );
-  expect(await ask()).toEqual([503, 503]);
-  release();
+  for (const machine of others) machine.crash("kept");
+  world.serve(at);
+  const put = () => world.send("PUT /v1/kv/key", { ...as("root"), at, body: "1" }).end();
+  const logIn = () => world.ask("POST /v1/login", { at, body: '{"user": "root", "password": "secret"}' });
+  const login = await logIn();
+  // This put is let in without a check of its password, and waits for a leader.
+  const early = put();
+  await world.run(50);
+  for (const machine of others) world.serve(machine);
+  expect([login.status, (await early).status]).toEqual([503, 503]);
   await world.run(2000);
-  expect(await ask()).toEqual([201, 200]);
+  expect([(await logIn()).status, (await put()).status]).toEqual([200, 201]);
 });
 
 describe("with users", () => {
