@@ -14,7 +14,7 @@ TEST := BUN_JSC_useFTLJIT=0 BUN_JSC_numberOfGCMarkers=1 $(BUN) test --no-isolate
 SEARCHES := test/sim/ \
 	$(patsubst %,test/%.test.ts,history/linearizability leveldb/crash raft/random-cluster raftlog/compaction-crash)
 # Only the searches run beside these: they measure memory, or use the default ports.
-IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev readme)
+IN_TURN := $(patsubst %,test/e2e/%.test.ts,client-memory dev large-inputs readme)
 # Nothing runs beside these: they measure time.
 ALONE := $(patsubst %,test/e2e/%.test.ts,bursts crash handover)
 # These install and run programs of others, so `make test` leaves them out.

@@ -1,5 +1,6 @@
 import type { BackupFields } from "../env/tables/sqlite-backup.ts";
 import { KvraftError } from "../lib/error.ts";
+import { abridged } from "../lib/text.ts";
 
 /**
  * Format numbers of a backup file. Format 3 adds leases, times to live, and user accounts with their roles. A backup that
@@ -96,5 +97,5 @@ export function damagedBackup(path: string, why: string): KvraftError {
 }
 
 function shown(value: unknown): string {
-  return value === undefined ? "missing" : JSON.stringify(String(value).slice(0, 60));
+  return value === undefined ? "missing" : JSON.stringify(abridged(String(value)));
 }

@@ -3,6 +3,7 @@ import { timeoutRangeMs } from "../config/config.ts";
 import { suggest } from "../config/suggest.ts";
 import { formatDuration, parseDuration } from "../config/units.ts";
 import { KvraftError } from "../lib/error.ts";
+import { startOfText } from "../lib/text.ts";
 import { tlsFlags, tlsOfFlags } from "./cert/tls-flags.ts";
 import type { Call, Encoding, Flag, Settings, Syntax } from "./context.ts";
 
@@ -155,10 +156,19 @@ export class UsageError extends KvraftError {
 
   constructor(problem: string, topic: Syntax | readonly Syntax[] | undefined) {
     const { usage, help } = howToCall(topic);
-    super("USAGE", `${problem}\nUsage: kvraft ${usage ?? "<command> [arguments]"}\nHelp:  kvraft ${help}`);
-    this.problem = problem;
+    super(
+      "USAGE",
+      `${briefly(problem)}\nUsage: kvraft ${usage ?? "<command> [arguments]"}\nHelp:  kvraft ${help}`,
+    );
+    this.problem = briefly(problem);
     this.usage = usage;
   }
+}
+
+/** Leaves out the middle of a message that quotes a huge input. Its end has the advice. */
+export function briefly(problem: string): string {
+  if (problem.length <= 5000) return problem;
+  return `${startOfText(problem, 1000)}…${problem.slice(startOfText(problem, problem.length - 300).length)}`;
 }
 
 export function usageError(problem: string, topic: Syntax | readonly Syntax[] | undefined): UsageError {
@@ -213,7 +223,7 @@ function tokenize(
     ]),
   );
   const { tokens } = parseArgs({
-    args: [...args],
+    args: args.map(standInFor),
     options,
     strict: false,
     allowPositionals: true,
@@ -221,34 +231,53 @@ function tokenize(
   });
   const positionals: string[] = [];
   const given: GivenFlag[] = [];
-  let numberAt = -1;
   let beforeDashes = Number.POSITIVE_INFINITY;
   for (const token of tokens) {
     if (
       token.kind === "option" &&
       all.some(({ name, takesProgram }) => takesProgram && name === token.name)
     ) {
-      const words = [...(token.inlineValue ? [token.value] : []), ...args.slice(token.index + 1)];
+      const words = [
+        ...(token.inlineValue ? [flagValueOf(args, token)!] : []),
+        ...args.slice(token.index + 1),
+      ];
       const flagProgram = words[0] === "--" ? words.slice(1) : words;
       given.push({ name: token.name, raw: token.rawName, value: flagProgram[0], isInline: false });
       return { positionals, given, beforeDashes, flagProgram };
     }
     if (token.kind === "option-terminator") beforeDashes = positionals.length;
-    if (token.kind === "positional") positionals.push(token.value);
-    if (token.kind === "option" && /^-\.?\d/.test(args[token.index]!)) {
-      // `parseArgs` mistakes a negative number such as -12 for the flags -1 and -2, which have the same `token.index`. Add
-      // the whole argument to the positionals instead, and only once.
-      if (numberAt !== token.index) positionals.push(args[token.index]!);
-      numberAt = token.index;
-    } else if (token.kind === "option")
+    if (token.kind === "positional") positionals.push(args[token.index]!);
+    if (token.kind === "option")
       given.push({
         name: token.name,
         raw: token.rawName,
-        value: token.value,
+        value: flagValueOf(args, token),
         isInline: token.inlineValue ?? false,
       });
   }
   return { positionals, given, beforeDashes };
+}
+
+/**
+ * Returns what `parseArgs` sees of an argument. It takes each character after a single dash for a flag: it would mistake -12
+ * for -1 and -2, and make millions of flags of a long word.
+ */
+function standInFor(argument: string): string {
+  if (/^-\.?\d/.test(argument)) return "0";
+  return /^-[^-]/.test(argument) ? argument.slice(0, 8) : argument;
+}
+
+/** Returns the whole value of a flag, of which `parseArgs` may have seen only a stand-in. */
+function flagValueOf(
+  args: readonly string[],
+  {
+    index,
+    value,
+    inlineValue,
+  }: { index: number; value: string | undefined; inlineValue: boolean | undefined },
+): string | undefined {
+  if (value === undefined) return undefined;
+  return inlineValue ? value + args[index]!.slice(standInFor(args[index]!).length) : args[index + 1];
 }
 
 /** Tells how to pass an argument that looks like a flag. Returns "" if the command takes no such arguments. */

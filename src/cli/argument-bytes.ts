@@ -8,13 +8,11 @@
  * If the operating system does not provide the original bytes, each U+FFFD becomes U+D800, which means "bytes unknown".
  */
 import { readFileSync } from "node:fs";
-import { type Bytes, concatBytes, emptyBytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
+import { type Bytes, fromUtf8, fromUtf8Strict, toUtf8 } from "../lib/bytes.ts";
 
 const replacement = "\ufffd";
 const unknown = "\ud800";
 const escapeBase = 0xdc00;
-/** A character has at most this many bytes in UTF-8. */
-const characterBytesMax = 4;
 
 /**
  * Returns this process's arguments `args` in a form that keeps their exact bytes. In `args`, the runtime has replaced
@@ -46,13 +44,16 @@ export function exactArguments(args: readonly string[], line: Bytes | undefined)
 export function escapeBytes(bytes: Bytes): string {
   const whole = fromUtf8Strict(bytes);
   if (whole !== undefined) return whole;
-  let text = "";
+  // A word of the prompt may have megabytes, so nothing is allocated for each byte.
+  const units = new Uint16Array(bytes.length);
+  let length = 0;
   for (let at = 0; at < bytes.length; ) {
-    const character = characterAt(bytes, at);
-    text += character ?? String.fromCharCode(escapeBase + bytes[at]!);
-    at += character === undefined ? 1 : toUtf8(character).length;
+    const point = codePointAt(bytes, at);
+    if (point > 0xffff) units[length++] = 0xd7c0 + (point >> 10);
+    units[length++] = point < 0 ? escapeBase + bytes[at]! : point > 0xffff ? 0xdc00 + (point & 0x3ff) : point;
+    at += utf8Length(point);
   }
-  return text;
+  return Buffer.from(units.buffer, 0, 2 * length).toString("utf16le");
 }
 
 /**
@@ -61,14 +62,22 @@ export function escapeBytes(bytes: Bytes): string {
  */
 export function bytesOfArgument(argument: string): Bytes | undefined {
   if (argument.isWellFormed()) return toUtf8(argument);
-  const parts: Bytes[] = [];
-  for (const character of argument) {
-    const unit = character.charCodeAt(0);
-    const isEscaped = character.length === 1 && unit >= escapeBase + 0x80 && unit <= escapeBase + 0xff;
-    if (!isEscaped && !character.isWellFormed()) return undefined;
-    parts.push(isEscaped ? Uint8Array.of(unit - escapeBase) : toUtf8(character));
+  // A unit of UTF-16 needs at most three bytes.
+  const bytes = new Uint8Array(3 * argument.length);
+  let length = 0;
+  for (let at = 0; at < argument.length; at++) {
+    const point = argument.codePointAt(at)!;
+    if (point > 0xffff) at++;
+    if (point < 0x80) bytes[length++] = point;
+    else if (point >= escapeBase + 0x80 && point <= escapeBase + 0xff) bytes[length++] = point - escapeBase;
+    else if (isSurrogate(point)) return undefined;
+    else {
+      const count = utf8Length(point);
+      bytes[length++] = (0xf00 >> count) | (point >> (6 * (count - 1)));
+      for (let rest = count - 2; rest >= 0; rest--) bytes[length++] = 0x80 | ((point >> (6 * rest)) & 0x3f);
+    }
   }
-  return parts.length === 0 ? emptyBytes : concatBytes(parts);
+  return bytes.slice(0, length);
 }
 
 /**
@@ -102,11 +111,24 @@ function looksLike(text: string, other: string): boolean {
   return brief(text) === brief(other);
 }
 
-/** Returns the UTF-8 character that begins at the offset `at`, or undefined if no valid character begins there. */
-function characterAt(bytes: Bytes, at: number): string | undefined {
-  for (let length = 1; length <= characterBytesMax && at + length <= bytes.length; length++) {
-    const text = fromUtf8Strict(bytes.subarray(at, at + length));
-    if (text !== undefined) return text;
+/** Returns the code point whose UTF-8 begins at the offset `at`, or -1 if no valid one begins there (RFC 3629). */
+function codePointAt(bytes: Bytes, at: number): number {
+  const first = bytes[at]!;
+  if (first < 0x80) return first;
+  if (first < 0xc2 || first > 0xf4) return -1;
+  const count = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
+  let point = first & (0x7f >> count);
+  for (let next = at + 1; next < at + count; next++) {
+    if (next === bytes.length || bytes[next]! >> 6 !== 2) return -1;
+    point = (point << 6) | (bytes[next]! & 0x3f);
   }
-  return undefined;
+  return utf8Length(point) === count && point <= 0x10ffff && !isSurrogate(point) ? point : -1;
+}
+
+function utf8Length(point: number): number {
+  return point < 0x80 ? 1 : point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;
+}
+
+function isSurrogate(point: number): boolean {
+  return point >= 0xd800 && point <= 0xdfff;
 }

@@ -1,5 +1,6 @@
-import { type Bytes, concatBytes, emptyBytes } from "../lib/bytes.ts";
+import { type Bytes, emptyBytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
+import { GrowingBytes } from "../lib/growing-bytes.ts";
 import type { Input } from "./context.ts";
 
 /**
@@ -10,16 +11,12 @@ export const inputBytesMax = 130 * 1024 * 1024;
 
 const lineFeed = 0x0a;
 
-/** Reads the input to its end. Throws a KvraftError when the input is longer than `inputBytesMax`. */
-export async function readAll(input: Input): Promise<Bytes> {
-  const chunks: Bytes[] = [];
-  let length = 0;
-  for await (const chunk of input.chunks()) {
-    length += chunk.length;
-    checkLength(length, "value on stdin");
-    chunks.push(chunk);
-  }
-  return concatBytes(chunks);
+/** Reads the input to its end. Throws a KvraftError when it is longer than `bytesMax`. */
+export async function readAll(input: Input, what = "value", bytesMax = inputBytesMax): Promise<Bytes> {
+  const content = new GrowingBytes(bytesMax);
+  for await (const chunk of input.chunks())
+    if (!content.add(chunk)) throw tooLong(`the ${what} on stdin`, bytesMax);
+  return content.bytes;
 }
 
 /** Removes the byte order mark with which some editors begin a file. */
@@ -33,16 +30,19 @@ export function withoutMark(text: Bytes): Bytes {
  * line feed. Throws a KvraftError when a line is longer than `inputBytesMax`.
  */
 export async function* readLines(input: Pick<Input, "chunks">): AsyncGenerator<Bytes> {
-  let parts: Bytes[] = [];
-  let length = 0;
-  let isFirst = true;
+  let begun = new GrowingBytes(inputBytesMax);
+  let number = 1;
+  const add = (piece: Bytes) => {
+    if (!begun.add(piece)) throw tooLong(`line ${number}`, inputBytesMax);
+  };
   const finish = (last: Bytes) => {
-    const line = parts.length === 0 ? last : concatBytes([...parts, last]);
-    parts = [];
-    length = 0;
-    if (!isFirst) return line;
-    isFirst = false;
-    return withoutMark(line);
+    let line = last;
+    if (begun.length > 0) {
+      add(last);
+      line = begun.bytes;
+      begun = new GrowingBytes(inputBytesMax);
+    }
+    return number++ === 1 ? withoutMark(line) : line;
   };
   for await (const chunk of input.chunks()) {
     let start = 0;
@@ -50,18 +50,15 @@ export async function* readLines(input: Pick<Input, "chunks">): AsyncGenerator<B
       yield finish(chunk.subarray(start, end));
       start = end + 1;
     }
-    if (start < chunk.length) parts.push(start === 0 ? chunk : chunk.subarray(start));
-    length += chunk.length - start;
-    checkLength(length, "line on stdin");
+    add(chunk.subarray(start));
   }
   const last = finish(emptyBytes);
   if (last.length > 0) yield last;
 }
 
-function checkLength(length: number, what: string): void {
-  if (length > inputBytesMax)
-    throw new KvraftError(
-      "INVALID_ARGUMENT",
-      `Cannot read the ${what}: it is longer than ${inputBytesMax} bytes, the most that kvraft reads`,
-    );
+function tooLong(what: string, bytesMax: number): KvraftError {
+  return new KvraftError(
+    "INVALID_ARGUMENT",
+    `Cannot read ${what}: it is longer than ${bytesMax} bytes, the most that kvraft reads`,
+  );
 }

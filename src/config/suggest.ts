@@ -15,7 +15,7 @@ export function suggest(word: string, candidates: Iterable<string>): string | un
 
 /** Normalizes a word for comparison: lower case, without `-` and `_`. So `data_dir` equals `dataDir`. */
 function fold(word: string): string {
-  return word.toLowerCase().replaceAll(/[-_]/g, "").slice(0, 64);
+  return word.slice(0, 256).toLowerCase().replaceAll(/[-_]/g, "").slice(0, 64);
 }
 
 /**

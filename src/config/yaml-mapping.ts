@@ -12,8 +12,10 @@ import {
   type YAMLMap,
 } from "yaml";
 import { KvraftError } from "../lib/error.ts";
+import { abridged } from "../lib/text.ts";
 import { GivenSettings, variableOf } from "./given-settings.ts";
 import { suggest } from "./suggest.ts";
+import { hasTooManyParts, yamlPartsMax } from "./yaml-size.ts";
 
 /** Where a setting comes from: a line number of the file, or the name of a flag or variable. */
 export type Place = number | string;
@@ -23,6 +25,9 @@ export type Place = number | string;
  * environment variable, such as KVRAFT_DATADIR.
  */
 const noFile = "";
+
+/** One error lists at most this many problems. */
+const listedMax = 100;
 
 /** Collects the mistakes found in a configuration, so that one error can list them all. */
 export class Problems {
@@ -42,7 +47,7 @@ export class Problems {
    * or move the cursor of the terminal.
    */
   addText(line: Place, text: string): void {
-    this.#found.push({ line, text: text.replace(/\p{Cc}/gu, "?") });
+    this.#found.push({ line, text: abridged(text, 5000).replace(/\p{Cc}/gu, "?") });
   }
 
   /** Describes where a setting was given, for a message: `file:line`, or the name of a flag or environment variable. */
@@ -58,10 +63,9 @@ export class Problems {
     if (this.#found.length === 0) return;
     const rankOf = ({ line }: { line: Place }) => (typeof line === "number" ? line : Number.MAX_VALUE);
     const ordered = this.#found.toSorted((a, b) => rankOf(a) - rankOf(b));
-    throw new KvraftError(
-      "CONFIG",
-      ordered.map(({ line, text }) => `${this.nameOf(line)}: ${text}`).join("\n"),
-    );
+    const lines = ordered.slice(0, listedMax).map(({ line, text }) => `${this.nameOf(line)}: ${text}`);
+    const more = ordered.length > listedMax ? ` (and ${ordered.length - listedMax} more problems)` : "";
+    throw new KvraftError("CONFIG", lines.join("\n") + more);
   }
 }
 
@@ -96,6 +100,10 @@ export function parseMapping(
   if (text === undefined) {
     const source = { anchored: new Map(), lines, problems, merged: new Map(), given, place: noFile };
     return new Mapping(source, undefined, "", noFile);
+  }
+  if (hasTooManyParts(text)) {
+    problems.add(1, "", `more than ${yamlPartsMax} words and marks`, wanted);
+    problems.throwIfAny();
   }
   // Turn off the YAML library's check for duplicate keys. `Mapping` does that check, and gives a better error, which
   // includes the line where the key first occurred.
@@ -187,7 +195,7 @@ export class Mapping {
   allowOnly(known: readonly string[], otherNames: Readonly<Record<string, string>> = {}): void {
     for (const [key, { line }] of this.#values) {
       if (known.includes(key)) continue;
-      const near = otherNames[key] ?? suggest(key, known);
+      const near = Object.hasOwn(otherNames, key) ? otherNames[key] : suggest(key, known);
       const hint = near === undefined ? "" : ` (did you mean ${near}?)`;
       const place = this.path === "" ? "" : `${this.path}: `;
       this.problems.addText(
@@ -245,7 +253,8 @@ export class Mapping {
   #sourceOf({ scalar, line }: Located): Source {
     const { problems, given } = this.#source;
     const lines = new LineCounter();
-    const document = parseDocument(String(scalar), { prettyErrors: false, uniqueKeys: false });
+    const text = hasTooManyParts(String(scalar)) ? "" : String(scalar);
+    const document = parseDocument(text, { prettyErrors: false, uniqueKeys: false });
     const root = document.errors.length === 0 ? document.contents : null;
     // If the YAML is invalid, do not collect its anchors (`&name`). Collecting them can be slow: the time grows with the
     // square of the nesting depth.
@@ -365,5 +374,5 @@ export function show(value: unknown): string {
   const plain = isScalar(value) ? value.value : value;
   if (plain === null || plain === undefined) return "nothing";
   if (typeof plain !== "string") return String(plain);
-  return JSON.stringify(plain.length > 60 ? `${plain.slice(0, 60)}…` : plain);
+  return JSON.stringify(abridged(plain));
 }

@@ -1,5 +1,7 @@
 import { KVError, type Outcome } from "../client/kv-error.ts";
 import { type Status, statuses } from "../kv/result-status.ts";
+import { fromUtf8Strict } from "../lib/bytes.ts";
+import { abridged, startOfBytes } from "../lib/text.ts";
 import { type HttpResponse, jsonResponse } from "./wire/response.ts";
 
 /** The failure of an HTTP request. It becomes a response with the HTTP status `status` and a JSON body. */
@@ -44,9 +46,11 @@ export function busy(problem: string): HttpError {
   return new HttpError(503, "ErrBusy", `Cannot answer now: ${problem}; try again later`, "not-done");
 }
 
-/** Quotes the beginning of a text from a request, for an error message. */
-export function quoted(text: string): string {
-  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+/** Quotes the beginning of a part of a request's head, for an error message. `raw` has one character for each byte. */
+export function quoted(raw: string): string {
+  const bytes = startOfBytes(Buffer.from(raw.slice(0, 300), "latin1"), 256);
+  const escaped = () => raw.slice(0, 61).replace(/[\x80-\xff]/g, escape);
+  return JSON.stringify(abridged(fromUtf8Strict(bytes) ?? escaped()));
 }
 
 /** Maps kvraft's error codes to HTTP statuses. For other codes, `httpErrorOf` chooses the status by the error's outcome. */

@@ -39,8 +39,10 @@
  * Example: the field with tag 6 for the third start of a data folder, with term 5 and last log index 200: 06 0C 03
  * 0123456789ABCDEF 05 C8 01.
  */
+
 import { type Bytes, fromUtf8, toUtf8 } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { startOfBytes } from "../lib/text.ts";
 import { printable } from "./printable.ts";
 import { helloServersBytesMax, helloTextBytesMax } from "./wire-limits.ts";
 
@@ -390,7 +392,7 @@ function readFields(input: ByteReader): Fields {
  * address.
  */
 function cut(tag: number, bytes: Bytes): Bytes {
-  if (tag !== serversTag) return bytes.subarray(0, helloTextBytesMax);
+  if (tag !== serversTag) return startOfBytes(bytes, helloTextBytesMax);
   if (bytes.length <= helloServersBytesMax) return bytes;
   return bytes.subarray(0, Math.max(0, bytes.lastIndexOf(0x20, helloServersBytesMax)));
 }

@@ -29,7 +29,10 @@
  *
  * Example, the reply to a Put at term 2 and revision 5: 00 02 05 00.
  */
+
+import { toUtf8 } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
+import { startOfBytes } from "../lib/text.ts";
 import { timeMsMax } from "./hello.ts";
 import { printable } from "./printable.ts";
 
@@ -118,7 +121,7 @@ export function encodeRefusal(body: ByteWriter, status: number, refusal: Refusal
   const { retryable, wasProposed, oldestRevision } = refusal;
   body.u8((retryable ? 1 : 0) | (wasProposed ? 2 : 0) | (oldestRevision === undefined ? 0 : 4));
   body.text(refusal.leader);
-  body.text(refusal.text);
+  body.bytes(startOfBytes(toUtf8(refusal.text), refusalTextBytesMax));
   body.varint(refusal.timeMs ?? 0);
   if (oldestRevision !== undefined) body.varint(oldestRevision);
 }

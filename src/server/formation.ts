@@ -5,6 +5,7 @@ import type { Net } from "../env/net/net.ts";
 import { formatAddress } from "../lib/address.ts";
 import { ByteReader, DecodeError } from "../lib/codec.ts";
 import { KvraftError } from "../lib/error.ts";
+import { shellWord } from "../lib/text.ts";
 import { type Identity, writeIdentity } from "../replica/folder/identity.ts";
 import { type Member, membersOf } from "../replica/members/members.ts";
 import { profileOf, titleOf } from "../replica/members/profile.ts";
@@ -224,9 +225,9 @@ export class Formation {
       "IDENTITY",
       `Cannot join: the data folder "${folder}" ${this.#whatFolderIs()}, but ${member} belongs to the formed cluster ` +
         `${reply.clusterId}; a server that lost its folder must not vote again, also not with a folder that was restored. ` +
-        `Bring this server back as a new member: empty the folder, start it with --join ${member}, and run kvraft member ` +
-        "replace. If another cluster is to take the place of that one, stop all its servers, and empty or restore the " +
-        "folders of all of them",
+        `Bring this server back as a new member: empty the folder, start it with --join ${shellWord(member)}, and run ` +
+        "kvraft member replace. If another cluster is to take the place of that one, stop all its servers, and empty or " +
+        "restore the folders of all of them",
     );
   }
 

@@ -53,3 +53,20 @@ test("the bytes of an argument are unknown when the system does not show the com
     expect(exact[1]).toBe("b");
   }
 });
+
+test("bytes are escaped exactly where they are not UTF-8, and come back the same", () => {
+  const edges = [
+    0x00, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc1, 0xc2, 0xdf, 0xe0, 0xed, 0xef, 0xf0, 0xf4, 0xf5,
+  ];
+  const wrong: string[] = [];
+  for (let number = 0; number < edges.length ** 4; number++) {
+    const four = Buffer.from(
+      [0, 1, 2, 3].map((at) => edges[Math.floor(number / edges.length ** at) % edges.length]!),
+    );
+    const bytes = Buffer.concat([Buffer.of(0xff), four]);
+    const text = escapeBytes(bytes);
+    const isRight = text.slice(1).replaceAll(/\p{Cs}/gu, "") === four.toString().replaceAll("\ufffd", "");
+    if (!isRight || !bytes.equals(bytesOfArgument(text)!)) wrong.push(bytes.toHex());
+  }
+  expect(wrong).toEqual([]);
+});

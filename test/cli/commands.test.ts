@@ -117,7 +117,7 @@ describe("put, get and delete", () => {
     expect(await valueAfter("--value=")).toBe("");
     expect(await valueAfter("")).toBe("");
     expect((await world.run("put", "k", "@no.bin")).err).toBe(
-      'kvraft: Cannot read "no.bin": there is no such file; write --value "@no.bin" to store the text itself\n',
+      'kvraft: Cannot read "no.bin": there is no such file; write --value @no.bin to store the text itself\n',
     );
     expect((await world.run("put", "k", "a", "--value", "b")).status).toBe(2);
     world.stdin.hasContent = false;

@@ -10,7 +10,8 @@ const shownBytesMax = 64 * 1024;
 /** Returns the value in each form that fits it, and the best of these forms. */
 function formsOf(value: Bytes) {
   const start = value.slice(0, shownBytesMax);
-  const text = new TextDecoder().decode(start);
+  // With `stream`, the decoder holds back a character that the cut has split.
+  const text = new TextDecoder().decode(start, { stream: start.length < value.length });
   const json = indentedJson(text);
   const forms: Record<string, string> = { Text: text, ...(json && { JSON: json }), Hex: hexDump(start) };
   if (json?.includes("\n")) return { forms, best: "JSON" };

@@ -1,5 +1,6 @@
 import { BunClock } from "../../env/bun-clock.ts";
 import { messageOf } from "../../lib/error.ts";
+import { shellWord } from "../../lib/text.ts";
 import type { Client, Context, Settings } from "../context.ts";
 import { exitStatus, type InterruptStatus } from "../exit-status.ts";
 import { ProgressLine } from "../output/progress-line.ts";
@@ -107,7 +108,7 @@ export class BenchRun {
       this.#line.clear();
     } catch (error) {
       this.#note(
-        `keys of this run may be left; remove them with: kvraft delete --prefix '${prefix.replaceAll("'", "'\\''")}'`,
+        `keys of this run may be left; remove them with: kvraft delete --prefix ${shellWord(prefix)}`,
       );
       throw error;
     }

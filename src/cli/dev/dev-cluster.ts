@@ -1,7 +1,8 @@
-import { closeSync, constants, fstatSync, openSync, readFileSync, writeFileSync } from "node:fs";
+import { closeSync, constants, fstatSync, openSync, writeFileSync } from "node:fs";
 import type { Subprocess } from "bun";
 import { BunDisk } from "../../env/disk/bun-disk.ts";
 import type { DiskLock } from "../../env/disk/disk.ts";
+import { endOfFile } from "../../env/disk/end-of-file.ts";
 import { replaceFile } from "../../env/disk/replace-file.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
@@ -163,6 +164,13 @@ function ownCommand(): string[] {
 }
 
 function lastLine(path: string): string {
-  const lines = readFileSync(path, "utf8").trimEnd().split("\n");
-  return lines.at(-1) ?? "";
+  const file = openSync(path, "r");
+  try {
+    return endOfFile(file, 64 * 1024)
+      .trimEnd()
+      .split("\n")
+      .at(-1)!;
+  } finally {
+    closeSync(file);
+  }
 }

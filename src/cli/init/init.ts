@@ -5,6 +5,7 @@ import { GivenSettings } from "../../config/given-settings.ts";
 import { parseServerConfig } from "../../config/server-config.ts";
 import { formatAddress } from "../../lib/address.ts";
 import { toUtf8 } from "../../lib/bytes.ts";
+import { shellWord } from "../../lib/text.ts";
 import { usageError } from "../args.ts";
 import type { Call, Command, Context } from "../context.ts";
 import { exitStatus, Interruption } from "../exit-status.ts";
@@ -116,8 +117,8 @@ async function writeNewFile(path: string, text: string): Promise<void> {
 function nextSteps(path: string, { servers }: Answers): string {
   return [
     `Wrote ${path}. The cluster forms when all of its servers have started.`,
-    `  Start this server:  kvraft server ${path}`,
-    `  See the cluster:    kvraft status -e ${servers.map(formatAddress).join(",")}`,
+    `  Start this server:  kvraft server ${shellWord(path.replace(/^-/, "./-"))}`,
+    `  See the cluster:    kvraft status -e ${shellWord(servers.map(formatAddress).join(","))}`,
     "Anybody who reaches the port can read and write, until you set up TLS and users.",
     "",
   ].join("\n");

@@ -66,7 +66,7 @@ export class ImportJob {
       // batches could time out in the meantime.
       if (line.length > batchBytesMax) await this.#finish(number);
       const put = recordOf(line, number);
-      if (put instanceof DamagedLine) {
+      if (put instanceof Error) {
         await this.#finish(number);
         throw put;
       }
@@ -179,11 +179,14 @@ export class ImportJob {
   }
 }
 
-function recordOf(line: Bytes, number: number): ImportedPut | DamagedLine {
+function recordOf(line: Bytes, number: number): ImportedPut | DamagedLine | KVError {
   try {
     return parseRecord(line);
   } catch (error) {
-    return new DamagedLine("INVALID_ARGUMENT", `Cannot import line ${number}: ${messageOf(error)}`);
+    const text = `Cannot import line ${number}: ${messageOf(error)}`;
+    return isTooLarge(error)
+      ? new KVError(error.outcome, error.code, text)
+      : new DamagedLine("INVALID_ARGUMENT", text);
   }
 }
 

@@ -1,7 +1,9 @@
 import { expiresMsMax, isLeaseId } from "../../client/arguments/given-lifetime.ts";
 import { type Bytes, fromUtf8Strict } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { abridged } from "../../lib/text.ts";
 import { decodeArgument } from "../output/output.ts";
+import { jsonValuesMax, measureJson, RequestSize } from "../request-size.ts";
 import { type FieldForm, formOf, formsOf } from "./field-forms.ts";
 
 export interface ImportedPut {
@@ -14,13 +16,16 @@ export interface ImportedPut {
 }
 
 const wanted = 'wanted one JSON object such as {"key":"a","value":"1"}';
-const shownMax = 60;
+/** Up to this length, a line cannot take much memory, and is parsed at once. */
+const shortLineBytesMax = 256 * 1024;
 
 const keyForms = formsOf("key");
 const valueForms = formsOf("value");
 
-/** Parses one JSON line written by `kvraft export`. Throws a KvraftError that describes what is wrong with the line. */
+/** Parses one JSON line of `kvraft export`. Throws a KvraftError for a damaged line, and a KVError for a too large one. */
 export function parseRecord(line: Bytes): ImportedPut {
+  if (line.length > shortLineBytesMax && measureJson(line, "The record") > jsonValuesMax)
+    throw damaged(`found more than ${jsonValuesMax} values in the JSON, ${wanted}`);
   const text = fromUtf8Strict(line);
   if (text === undefined) throw damaged(`found bytes that are not UTF-8 text, ${wanted}`);
   const fields = fieldsOf(text);
@@ -51,8 +56,7 @@ function fieldsOf(text: string): Readonly<Record<string, unknown>> {
   } catch {}
   if (typeof value === "object" && value !== null && !Array.isArray(value))
     return value as Readonly<Record<string, unknown>>;
-  const shown = text.length > shownMax ? `${text.slice(0, shownMax)}…` : text;
-  throw damaged(`found ${JSON.stringify(shown)}, ${wanted}`);
+  throw damaged(`found ${JSON.stringify(abridged(text))}, ${wanted}`);
 }
 
 function bytesIn(fields: Readonly<Record<string, unknown>>, forms: readonly FieldForm[]): Bytes {
@@ -61,6 +65,7 @@ function bytesIn(fields: Readonly<Record<string, unknown>>, forms: readonly Fiel
   if (form === undefined) throw damaged(`found no field "${name}", ${wanted}`);
   const text = fields[form.name];
   if (typeof text !== "string" || !text.isWellFormed()) throw damaged(`"${form.name}" is not a text`);
+  new RequestSize(`The ${name}`).add(text.length, form.encoding);
   return decodeArgument(text, form.encoding, name);
 }
 

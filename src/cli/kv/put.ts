@@ -4,6 +4,7 @@ import { operations } from "../../client/writes/operations.ts";
 import { defaultTimeoutMs } from "../../config/config.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { shellWord } from "../../lib/text.ts";
 import { checkText, usageError } from "../args.ts";
 import type { Call, Client, Command, Context } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
@@ -136,7 +137,7 @@ async function readValue(context: Context, call: Call): Promise<Bytes> {
     throw new KvraftError(
       "NOT_FOUND",
       `Cannot read ${JSON.stringify(path)}: there is no such file; ` +
-        `write --value ${JSON.stringify(text)} to store the text itself`,
+        `write --value ${shellWord(text)} to store the text itself`,
     );
   return decodeContent(content, encoding, "file");
 }

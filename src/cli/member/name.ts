@@ -2,6 +2,7 @@ import type { MemberList, MemberStatus, RemovedNode } from "../../client/cluster
 import { formatAddress, parseAddress, placeOf } from "../../lib/address.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { isServerName } from "../../lib/server-name.ts";
+import { shellWord } from "../../lib/text.ts";
 import { titleOf } from "../../replica/members/profile.ts";
 import { usageError } from "../args.ts";
 import type { Command } from "../context.ts";
@@ -79,7 +80,7 @@ export function noMember(action: string, name: MemberName, list: MemberList): Kv
   return new KvraftError(
     "NOT_FOUND",
     `Cannot ${action} ${name}: it is not a member of cluster ${list.clusterId} (members: ${known}); to add a new server, ` +
-      `start it with an empty data folder: kvraft server CONFIG --join ${list.leader || "HOST:PORT"}`,
+      `start it with an empty data folder: kvraft server CONFIG --join ${shellWord(list.leader || "HOST:PORT")}`,
   );
 }
 

@@ -6,7 +6,9 @@
  *
  * Only the error of a request has an `outcome`.
  */
+
 import { fromUtf8 } from "../../lib/bytes.ts";
+import { withoutControls } from "../../lib/text.ts";
 import { UsageError } from "../args.ts";
 import type { Context, Output, Settings } from "../context.ts";
 import { codeOf, describeError, exitStatus, failedOutcomeOf, Interruption } from "../exit-status.ts";
@@ -33,7 +35,7 @@ export function tellError(context: WithStderr, error: unknown, more = ""): void 
 
 /** Prints a problem such as "key not found" to stderr. `code` and `outcome` are printed only with -o json. */
 export function tellProblem({ stderr }: WithStderr, code: string, text: string, outcome?: string): void {
-  if (stderr.plain === undefined) stderr.write(`${text}\n`);
+  if (stderr.plain === undefined) stderr.write(`${withoutControls(text)}\n`);
   else stderr.plain.write(jsonLine({ error: { code, message: bare(text), outcome } }));
 }
 

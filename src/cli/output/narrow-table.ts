@@ -46,7 +46,7 @@ export function narrowTable<Row>(
 
 /** Breaks a text into lines. All lines but the first begin with `indent`. */
 function wrap(text: string, indent = ""): string {
-  const [first, ...words] = text.trim().split(/\s+/);
+  const [first, ...words] = text.trim().split(/[ \n]/);
   const lines = [first!];
   for (const word of words) {
     if (lines.at(-1)!.length + word.length < columnsMax) lines.push(`${lines.pop()} ${word}`);

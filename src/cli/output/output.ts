@@ -1,8 +1,10 @@
 import { formatSize } from "../../config/units.ts";
 import { type Bytes, fromHex, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { abridged, withoutControls } from "../../lib/text.ts";
 import { bytesOfArgument } from "../argument-bytes.ts";
 import type { Context, Encoding, Settings } from "../context.ts";
+import { RequestSize } from "../request-size.ts";
 
 /**
  * Decodes a key or a value from a command-line argument. Throws a KvraftError (USAGE) if the hexadecimal or base64 digits
@@ -12,7 +14,7 @@ export function decodeArgument(text: string, encoding: Encoding, what: string): 
   if (encoding === "bytes") return plainBytes(text, what);
   const bytes = encoding === "hex" ? fromHex(text) : fromBase64(text);
   if (bytes !== undefined) return bytes;
-  const shown = JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+  const shown = JSON.stringify(abridged(text));
   const digits = encoding === "hex" ? "two hexadecimal digits for each byte" : "base64 digits, padded with =";
   throw new KvraftError("USAGE", `Cannot read the ${what} ${shown} with --${encoding}: wanted ${digits}`);
 }
@@ -28,11 +30,21 @@ function plainBytes(text: string, what: string): Bytes {
   );
 }
 
-/** Decodes a value read from a file or stdin. With --hex or --base64, white space is ignored. */
+/** Decodes a value of a file or stdin, and may overwrite `content`. With --hex or --base64, white space is ignored. */
 export function decodeContent(content: Bytes, encoding: Encoding, what: string): Bytes {
-  return encoding === "bytes"
-    ? content
-    : decodeArgument(fromUtf8(content).replaceAll(/\s/g, ""), encoding, what);
+  const kept = encoding === "bytes" ? content : dropBlanks(content);
+  new RequestSize("The value").add(kept.length, encoding);
+  return encoding === "bytes" ? kept : decodeArgument(fromUtf8(kept).replaceAll(/\s+/g, ""), encoding, what);
+}
+
+/** Removes the white space of ASCII in place. A regular expression would need far more memory than the text. */
+function dropBlanks(bytes: Bytes): Bytes {
+  let length = 0;
+  for (let at = 0; at < bytes.length; at++) {
+    const byte = bytes[at]!;
+    if (byte !== 0x20 && (byte < 0x09 || byte > 0x0d)) bytes[length++] = byte;
+  }
+  return bytes.subarray(0, length);
 }
 
 /** Returns a key or a value as it is printed: as its bytes, or as hexadecimal or base64 digits. */
@@ -46,16 +58,9 @@ export function encodeText(bytes: Bytes, encoding: "hex" | "base64"): string {
 
 export { jsonField } from "../../client/record-json.ts";
 
-/**
- * Characters that JSON allows in a string, but that a terminal treats as control codes or as changes of the text direction.
- */
-const terminalControls = /[\u007f-\u009f\u202a-\u202e\u2066-\u2069]/g;
-
-const escaped = (control: string) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`;
-
 /** Returns the object as JSON, without any character that could control a terminal. */
 export function jsonText(object: unknown): string {
-  return JSON.stringify(object).replace(terminalControls, escaped);
+  return withoutControls(JSON.stringify(object));
 }
 
 export function jsonLine(object: unknown): string {

@@ -5,13 +5,13 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
-  readFileSync,
   readSync,
   renameSync,
   unlinkSync,
   writeSync,
 } from "node:fs";
 import { dirname, isAbsolute } from "node:path";
+import { endOfFile } from "../../env/disk/end-of-file.ts";
 import { messageOf } from "../../lib/error.ts";
 import type { Context } from "../context.ts";
 
@@ -116,7 +116,7 @@ function wantedPath({ environment, homeDir }: Pick<Context, "environment" | "hom
   return homeDir === "" ? undefined : `${homeDir}/.local/state/kvraft/history`;
 }
 
-/** Returns the content of the history, or an empty text when the file does not exist. */
+/** Returns the history, or the end of a huge one, or an empty text when the file does not exist. */
 function readHistory(path: string): string {
   let file: number;
   try {
@@ -126,7 +126,7 @@ function readHistory(path: string): string {
     throw error;
   }
   try {
-    return readFileSync(file, "utf8");
+    return endOfFile(file, historyLinesMax * lineLengthMax);
   } finally {
     closeSync(file);
   }

@@ -1,7 +1,11 @@
 import { type Bytes, concatBytes, toUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { GrowingBytes } from "../../lib/growing-bytes.ts";
 import { inputBytesMax } from "../input.ts";
+import { checkWords } from "../request-size.ts";
 import { quoteWord, splitWords } from "./quoting.ts";
+
+const lineFeed = Uint8Array.of(0x0a);
 
 /**
  * Collects the lines of a multi-line command until its open quote is closed. The line feeds between the lines become part of
@@ -9,12 +13,11 @@ import { quoteWord, splitWords } from "./quoting.ts";
  */
 export class OpenQuote {
   #mark: string;
-  readonly #parts: Bytes[];
-  #bytes = 0;
+  readonly #text = new GrowingBytes(inputBytesMax);
 
   constructor(mark: string, firstLine: Bytes) {
     this.#mark = mark;
-    this.#parts = [firstLine];
+    this.#text.add(firstLine);
   }
 
   /** The error to report if the input ends while the quote is still open. */
@@ -27,17 +30,17 @@ export class OpenQuote {
    * as one line, in which each line feed is escaped as `\n`.
    */
   add(line: Bytes): Bytes | undefined {
-    this.#parts.push(Uint8Array.of(0x0a), line);
-    this.#bytes += line.length + 1;
-    if (this.#bytes > inputBytesMax) throw this.error;
+    if (!(this.#text.add(lineFeed) && this.#text.add(line))) throw this.error;
+    if (!line.includes(this.#mark.charCodeAt(0))) return undefined;
     // Look for the closing quote only in the added line. Parsing all lines each time would take quadratic time.
     const rest = splitWords(concatBytes([toUtf8(this.#mark), line]));
     if (!rest.ok && rest.openQuote !== undefined) {
       this.#mark = rest.openQuote;
       return undefined;
     }
-    const whole = concatBytes(this.#parts);
+    const whole = this.#text.bytes;
     const split = splitWords(whole);
+    if (split.ok) checkWords(split.words);
     // Preserve a leading space: users type it to keep a command out of the history.
     return split.ok ? toUtf8((whole[0] === 0x20 ? " " : "") + split.words.map(quoteWord).join(" ")) : whole;
   }

@@ -31,55 +31,70 @@ const byteByEscape = new Map([
   [0x61, 0x07], // a
 ]);
 
-/** Without `hasComments`, a # is an ordinary byte. */
+/** Each word takes far more memory than its bytes. */
+const wordsMax = 100_000;
+
+/** A word without quotes is a view of `line`. Without `hasComments`, a # is an ordinary byte. */
 export function splitWords(line: Bytes, hasComments = true): Split {
   const words: Bytes[] = [];
+  let unquoted: Unquoted | undefined;
   let at = 0;
   for (;;) {
     while (at < line.length && isBlank(line[at]!)) at++;
     const isComment = hasComments && line[at] === numberSign && (words.length === 0 || line[at + 1] === 0x20);
     if (at === line.length || isComment) return { ok: true, words };
-    const word: number[] = [];
-    while (at < line.length && !isBlank(line[at]!)) {
-      const byte = line[at]!;
-      if (byte !== doubleQuote && byte !== singleQuote) {
-        word.push(byte);
-        at++;
-        continue;
-      }
-      at = readQuoted(line, at, word);
-      const openQuote = String.fromCharCode(byte);
-      if (at > line.length) return { ok: false, problem: `the quote ${openQuote} is not closed`, openQuote };
-      if (at < line.length && !isBlank(line[at]!))
-        return { ok: false, problem: "a closing quote must be followed by a space" };
+    if (words.length === wordsMax) return { ok: false, problem: `it has more than ${wordsMax} words` };
+    const start = at;
+    while (at < line.length && !isBlank(line[at]!) && line[at] !== doubleQuote && line[at] !== singleQuote)
+      at++;
+    const plain = line.subarray(start, at);
+    if (at === line.length || isBlank(line[at]!)) {
+      words.push(plain);
+      continue;
     }
-    words.push(new Uint8Array(word));
+    unquoted ??= { bytes: new Uint8Array(line.length - start), length: 0 };
+    const wordStart = unquoted.length;
+    unquoted.bytes.set(plain, wordStart);
+    unquoted.length += plain.length;
+    const openQuote = String.fromCharCode(line[at]!);
+    at = readQuoted(line, at, unquoted);
+    if (at > line.length) return { ok: false, problem: `the quote ${openQuote} is not closed`, openQuote };
+    if (at < line.length && !isBlank(line[at]!))
+      return { ok: false, problem: "a closing quote must be followed by a space" };
+    words.push(unquoted.bytes.subarray(wordStart, unquoted.length));
   }
 }
 
+/** Holds the words of one line that have quotes, one after the other. `length` bytes are in use. */
+interface Unquoted {
+  readonly bytes: Bytes;
+  length: number;
+}
+
 /**
- * Reads a quoted part that begins at the index `start`, and adds its bytes to `word`. Returns the index after the
+ * Reads a quoted part that begins at the index `start`, and adds its bytes to `target`. Returns the index after the
  * closing quote. Returns an index greater than the length of the line when the closing quote is missing.
  */
-function readQuoted(line: Bytes, start: number, word: number[]): number {
+function readQuoted(line: Bytes, start: number, target: Unquoted): number {
   const quote = line[start]!;
   let at = start + 1;
   while (at < line.length && line[at] !== quote) {
     const next = line[at + 1];
     if (line[at] !== backslash || next === undefined || (quote === singleQuote && next !== singleQuote)) {
-      word.push(line[at++]!);
+      target.bytes[target.length++] = line[at++]!;
       continue;
     }
-    const digits = String.fromCharCode(line[at + 2] ?? 0, line[at + 3] ?? 0);
-    if (quote === doubleQuote && next === 0x78 && /^[0-9a-fA-F]{2}$/.test(digits)) {
-      word.push(Number.parseInt(digits, 16));
-      at += 4;
-      continue;
-    }
-    word.push(quote === doubleQuote ? (byteByEscape.get(next) ?? next) : next);
-    at += 2;
+    const byte = next === 0x78 ? 16 * hexDigit(line[at + 2]) + hexDigit(line[at + 3]) : -1;
+    target.bytes[target.length++] = byte >= 0 ? byte : (byteByEscape.get(next) ?? next);
+    at += byte >= 0 ? 4 : 2;
   }
   return at + 1;
+}
+
+/** Returns the value of a hexadecimal digit. For any other byte, returns a number that makes every pair negative. */
+function hexDigit(byte = 0): number {
+  if (byte >= 0x30 && byte <= 0x39) return byte - 0x30;
+  return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x66 ? (byte | 0x20) - 0x57 : -256;
 }
 
 function isBlank(byte: number): boolean {

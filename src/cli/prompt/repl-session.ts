@@ -1,4 +1,4 @@
-import { type Bytes, concatBytes, fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { findTopic, flagsIn, globalFlags, parseCommandLine, UsageError } from "../args.ts";
 import { escapeBytes } from "../argument-bytes.ts";
@@ -16,8 +16,10 @@ import type {
 import { codeOf, exitStatus, failedOutcomeOf, Interruption, type InterruptStatus } from "../exit-status.ts";
 import { helpCommand, promptHelp } from "../help.ts";
 import { stderrFor, tellError } from "../output/messages.ts";
+import { checkWords } from "../request-size.ts";
 import { txnCommand } from "../transaction/txn.ts";
 import { OpenQuote } from "./open-quote.ts";
+import { OpenTransaction } from "./open-transaction.ts";
 import { type Split, splitWords } from "./quoting.ts";
 import { withShortLines } from "./short-lines.ts";
 
@@ -74,8 +76,8 @@ export class ReplSession {
   #client: Client;
   /** The flags on the most recently entered line. They override `#settings` for that command. */
   #flags: ReadonlyMap<string, string | undefined> = new Map();
-  /** The `txn` ... `end` block that is being entered: its lines so far and its nesting depth. Undefined outside a block. */
-  #transaction: { readonly call: Call; readonly lines: Bytes[]; depth: number } | undefined;
+  /** The `txn` ... `end` block that is being entered. Undefined outside a block. */
+  #transaction: OpenTransaction | undefined;
   #quote: OpenQuote | undefined;
   #isStopped = false;
   /** The running command's own handler for Ctrl-C, if it has one. */
@@ -136,8 +138,9 @@ export class ReplSession {
       split.ok || split.openQuote === undefined ? undefined : new OpenQuote(split.openQuote, line);
     if (this.#quote !== undefined) return exitStatus.done;
     terminal?.remember(fromUtf8(line));
+    if (this.#transaction !== undefined)
+      return this.#continueTransaction(line, split.ok ? split.words : [], terminal);
     const typed = wordsOf(split);
-    if (this.#transaction !== undefined) return this.#continueTransaction(line, typed, terminal);
     const words = this.#literalWords(line, typed) ?? typed;
     this.#flags = flagsIn(words, this.#known);
     if (!split.ok) throw new KvraftError("USAGE", `Cannot read the line: ${split.problem}`);
@@ -207,7 +210,7 @@ export class ReplSession {
     if (command === helpCommand)
       return this.#help(call.positionals.length === 0 ? undefined : findTopic(call.positionals, this.#known));
     if (command === txnCommand && call.positionals.length === 0) {
-      this.#transaction = { call, lines: [], depth: 1 };
+      this.#transaction = new OpenTransaction(call);
       return exitStatus.done;
     }
     return this.#runCommand(command, call, terminal, noInput);
@@ -215,20 +218,17 @@ export class ReplSession {
 
   async #continueTransaction(
     line: Bytes,
-    words: readonly string[],
+    words: readonly Bytes[],
     terminal: PromptTerminal | undefined,
   ): Promise<number> {
     const transaction = this.#transaction!;
-    const word = words.length === 1 ? words[0] : undefined;
-    if (word === "txn") transaction.depth++;
-    if (word === "end") transaction.depth--;
-    if (transaction.depth > 0) {
-      transaction.lines.push(line);
-      return exitStatus.done;
+    try {
+      transaction.add(line, words);
+    } finally {
+      if (transaction.isComplete) this.#transaction = undefined;
     }
-    this.#transaction = undefined;
-    const content = concatBytes(transaction.lines.flatMap((each) => [each, lineFeed]));
-    const input: Input = { isTerminal: false, hasContent: true, chunks: () => chunksOf(content) };
+    if (!transaction.isComplete) return exitStatus.done;
+    const input: Input = { isTerminal: false, hasContent: true, chunks: () => chunksOf(transaction.text) };
     return withoutProgramName(() => this.#runCommand(txnCommand, transaction.call, terminal, input));
   }
 
@@ -284,13 +284,12 @@ const literalCounts: ReadonlyMap<string, number> = new Map([
   ["del", 1],
 ]);
 
-/** Returns the words of a line, with the command in lower case. */
+/** Returns the words of a line, with the command in lower case. Throws if they are too long for a request. */
 function wordsOf(split: Split): string[] {
+  if (split.ok) checkWords(split.words);
   const words = split.ok ? split.words.map(escapeBytes) : [];
   return words.map((word, at) => (at === 0 ? word.toLowerCase() : word));
 }
-
-const lineFeed = Uint8Array.of(0x0a);
 
 /** The stdin for commands run at the prompt. Reading it throws, because the real stdin carries the next commands. */
 const noInput: Input = {

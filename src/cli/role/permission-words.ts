@@ -3,12 +3,12 @@
 import type { Role, RolePermission } from "../../client/kv-client.ts";
 import { roleJson } from "../../client/record-json.ts";
 import { accesses } from "../../kv/users/user-change.ts";
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
+import { type Bytes, compareBytes, fromUtf8 } from "../../lib/bytes.ts";
 import { usageError } from "../args.ts";
 import type { Call, Flag, Settings, Syntax } from "../context.ts";
 import { bytesFlag, prefixFlag } from "../kv/range-flags.ts";
 import { decodeArgument, encodeText, jsonLine } from "../output/output.ts";
-import { quoteWord } from "../prompt/quoting.ts";
+import { isShownAsText, quoteWord } from "../prompt/quoting.ts";
 
 export const permissionFlags: readonly Flag[] = [
   prefixFlag,
@@ -42,14 +42,25 @@ export function permissionArgument(call: Call, command: Syntax): RolePermission 
 
 export function permissionLines({ permissions }: Role, { encoding }: Settings): string[] {
   const word = (key: Bytes) =>
-    encoding === "bytes" || key.length === 0 ? quoteWord(key) : encodeText(key, encoding);
+    encoding === "bytes" || key.length === 0 ? wordToCopy(key) : encodeText(key, encoding);
+  const words = (...keys: Bytes[]) => {
+    const hasDash = encoding === "bytes" && keys.some((key) => key[0] === 0x2d);
+    return (hasDash ? "-- " : "") + keys.map(word).join(" ");
+  };
   const keysOf = (permission: RolePermission) => {
-    if ("key" in permission) return word(permission.key);
+    if ("key" in permission) return words(permission.key);
     if ("prefix" in permission) return `--prefix ${word(permission.prefix)}`;
     const { start, end } = permission;
-    return end === undefined ? `--start ${word(start)}` : `--range ${word(start)} ${word(end)}`;
+    return end === undefined ? `--start ${word(start)}` : `--range ${words(start, end)}`;
   };
   return permissions.map((permission) => `${permission.access} ${keysOf(permission)}\n`);
+}
+
+/** Quotes a key for the prompt. Printable text gets quotes that mean the same to a shell, if there are such quotes. */
+function wordToCopy(key: Bytes): string {
+  const text = fromUtf8(key);
+  const isSpecial = /[$`!*?[\]{}()<>|&;~]/.test(text);
+  return isSpecial && isShownAsText(key) && !/'|\\$/.test(text) ? `'${text}'` : quoteWord(key);
 }
 
 export function roleJsonLine(role: Role, { encoding }: Settings): string {

@@ -1,3 +1,4 @@
+import { withoutControls } from "../../lib/text.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Command } from "../context.ts";
@@ -28,7 +29,9 @@ const list = showingCommand(
     async (client) => {
       const roles = await client.roles.list();
       return roles
-        .map((role) => (settings.format === "json" ? roleJsonLine(role, settings) : `${role.name}\n`))
+        .map((role) =>
+          settings.format === "json" ? roleJsonLine(role, settings) : `${withoutControls(role.name)}\n`,
+        )
         .join("");
     },
 );

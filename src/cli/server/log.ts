@@ -1,5 +1,6 @@
 import { defaultLogLevel, type LogFormat, type LogLevel } from "../../config/config.ts";
 import type { Clock, Timer } from "../../env/clock.ts";
+import { withoutControls } from "../../lib/text.ts";
 import type { Output } from "../context.ts";
 
 const rankByLevel: Readonly<Record<LogLevel, number>> = { error: 0, warn: 1, info: 2, debug: 3 };
@@ -99,11 +100,12 @@ export class ServerLog {
     const time = new Date(this.#clock.wallMs()).toISOString();
     const prefix = this.#isJournal ? journalPrefixByLevel[level] : "";
     if (this.logFormat === "json") {
-      this.#output.write(`${prefix}${JSON.stringify({ time, level, message, ...(more > 0 && { more }) })}\n`);
+      const json = JSON.stringify({ time, level, message, ...(more > 0 && { more }) });
+      this.#output.write(`${prefix}${withoutControls(json)}\n`);
       return;
     }
     // Replace line feeds and control characters, so that untrusted text cannot forge a log entry or control the terminal.
-    const text = message.replaceAll("\n", " | ").replaceAll(/\p{Cc}/gu, "?");
+    const text = withoutControls(message.replaceAll("\n", " | ").replaceAll(/\p{Cc}/gu, "?"));
     this.#output.write(
       `${prefix}${time} ${level.padEnd(5)} ${text}${more > 0 ? ` (and ${more} more)` : ""}\n`,
     );

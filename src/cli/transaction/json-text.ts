@@ -1,3 +1,6 @@
+import { abridged } from "../../lib/text.ts";
+import { jsonValuesMax } from "../request-size.ts";
+
 /** A value in a JSON text, and the line on which it begins. */
 export type JsonNode = { readonly line: number } & (
   | { readonly kind: "object"; readonly fields: ReadonlyMap<string, JsonNode> }
@@ -15,15 +18,21 @@ const wordOrMark = /[{}[\]:,]|[^ \t\r\n{}[\]:,"]*/y;
 
 /**
  * Parses JSON. Unlike JSON.parse, records the line number of each value and refuses duplicate fields. At the first
- * problem, throws the error that `fail` returns.
+ * problem, throws the error that `fail` returns. Calls `countObject` when an inner object begins, which may throw, too.
  */
-export function parseJsonText(text: string, fail: (line: number, problem: string) => Error): JsonNode {
-  return new JsonTextReader(text, fail).read();
+export function parseJsonText(
+  text: string,
+  fail: (line: number, problem: string) => Error,
+  countObject: (line: number) => void = () => {},
+): JsonNode {
+  return new JsonTextReader(text, fail, countObject).read();
 }
 
 class JsonTextReader {
   readonly #text: string;
   readonly #fail: (line: number, problem: string) => Error;
+  readonly #countObject: (line: number) => void;
+  #values = 0;
   /** The next token: a string with its quotes, a word, or a mark such as `{`. Empty at the end of the text. */
   #token = "";
   /** The line of the next token. */
@@ -31,7 +40,12 @@ class JsonTextReader {
   /** The offset in `#text` just after `#token`. */
   #end = 0;
 
-  constructor(text: string, fail: (line: number, problem: string) => Error) {
+  constructor(
+    text: string,
+    fail: (line: number, problem: string) => Error,
+    countObject: (line: number) => void,
+  ) {
+    this.#countObject = countObject;
     this.#text = text;
     this.#fail = fail;
   }
@@ -46,7 +60,10 @@ class JsonTextReader {
   #value(depth: number): JsonNode {
     const line = this.#line;
     if (depth > depthMax) throw this.#fail(line, `objects and lists are nested more than ${depthMax} deep`);
+    if (++this.#values > jsonValuesMax)
+      throw this.#fail(line, `found more than ${jsonValuesMax} values in the JSON`);
     if (this.#token === "{") {
+      if (depth > 1) this.#countObject(line);
       const fields = new Map<string, JsonNode>();
       this.#parts("}", () => {
         const name = this.#string("the name of a field in double quotes");
@@ -101,7 +118,7 @@ class JsonTextReader {
 
   #unexpected(wanted: string): Error {
     const token = this.#token;
-    const shown = token.length > 60 ? `${token.slice(0, 60)}…` : token;
+    const shown = abridged(token);
     const found = token === "" ? "the end of the text" : shown.startsWith('"') ? shown : `"${shown}"`;
     return this.#fail(this.#line, `not valid JSON: found ${found}, wanted ${wanted}`);
   }

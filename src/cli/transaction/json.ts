@@ -8,15 +8,17 @@
  * Bytes that are not UTF-8 text are in fields such as `keyBase64` or `valueHex`. A transaction inside of a transaction is an
  * object with the type `txn`. Keys and values must be strings, because a JSON number has many spellings (1, 1.0, 1e0).
  */
+import { isUtf8 } from "node:buffer";
 import { suggest } from "../../config/suggest.ts";
 import type { Comparison } from "../../kv/transaction/comparison.ts";
 import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
-import { type Bytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import type { KvraftError } from "../../lib/error.ts";
 import type { Call, Flag, Settings } from "../context.ts";
 import { formOf, formsOf } from "../kv/field-forms.ts";
 import { rangeFlags } from "../kv/range-flags.ts";
 import { decodeArgument } from "../output/output.ts";
+import { measureJson } from "../request-size.ts";
 import { type JsonNode, parseJsonText } from "./json-text.ts";
 import { Parts, TransactionSource } from "./parts.ts";
 import { type Action, actions, type Condition, conditions } from "./statements.ts";
@@ -57,14 +59,18 @@ class JsonReader {
   }
 
   read(content: Bytes): Transaction {
-    const text = fromUtf8Strict(content);
-    if (text === undefined)
+    measureJson(content, "The transaction");
+    if (!isUtf8(content))
       throw this.#source.error(
         lineOfWrongBytes(content),
         "found bytes that are not UTF-8 text; write them in a field such as valueBase64 or valueHex",
       );
     return this.#transaction(
-      parseJsonText(text, (line, problem) => this.#source.error(line, problem)),
+      parseJsonText(
+        fromUtf8(content),
+        (line, problem) => this.#source.error(line, problem),
+        (line) => this.#source.countPart(line),
+      ),
       1,
     );
   }
@@ -145,6 +151,7 @@ class JsonReader {
     const node = fields.get(form.name)!;
     if (node.kind !== "string" || !node.text.isWellFormed())
       throw this.#source.error(node.line, `"${form.name}" must be a string`);
+    this.#source.size.add(node.text.length, form.encoding);
     return toHex(this.#source.at(node.line, "", () => decodeArgument(node.text, form.encoding, name)));
   }
 
@@ -157,7 +164,6 @@ class JsonReader {
   }
 
   #itemOf(node: JsonNode): { fields: Fields; type: string } {
-    this.#source.countPart(node.line);
     const fields = this.#fieldsOf(node);
     const type = this.#plainOf(fields, "type");
     if (type === undefined) throw this.#source.error(node.line, 'an object has no field "type"');
@@ -199,10 +205,18 @@ function nameOf({ name }: { readonly name: string }): string {
 
 /** Returns the number of the first line that is not valid UTF-8, counting from 1. */
 function lineOfWrongBytes(content: Bytes): number {
-  let line = 1;
-  for (let start = 0; ; line++) {
-    const end = content.indexOf(lineFeed, start);
-    if (end === -1 || fromUtf8Strict(content.subarray(start, end)) === undefined) return line;
-    start = end + 1;
+  // There may be millions of lines, so halve their range. All before `start` are valid, and one before `end` is not.
+  let [start, end] = [0, content.length];
+  for (;;) {
+    const lines = content.subarray(start, end - 1);
+    const middle = lines.length >> 1;
+    const after = lines.indexOf(lineFeed, middle);
+    const cut = start + 1 + (after === -1 ? lines.lastIndexOf(lineFeed, middle) : after);
+    if (cut === start) break;
+    if (isUtf8(content.subarray(start, cut))) start = cut;
+    else end = cut;
   }
+  let line = 1;
+  for (let at = 0; at < start; at++) if (content[at] === lineFeed) line++;
+  return line;
 }

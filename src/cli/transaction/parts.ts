@@ -2,7 +2,8 @@ import { transactionDepthMax, transactionPartsMax } from "../../kv/state-limits.
 import type { Comparison } from "../../kv/transaction/comparison.ts";
 import type { Operation, Transaction } from "../../kv/transaction/transaction.ts";
 import { KvraftError } from "../../lib/error.ts";
-import { UsageError } from "../args.ts";
+import { briefly, UsageError } from "../args.ts";
+import { RequestSize } from "../request-size.ts";
 
 /** Collects the conditions and the operations of a transaction while it is parsed. */
 export class Parts {
@@ -30,6 +31,7 @@ export class TransactionSource {
   /** Where the transaction comes from: the name of a file, or undefined for stdin. */
   readonly #path: string | undefined;
   #partCount = 0;
+  readonly size = new RequestSize("The transaction");
 
   constructor(path: string | undefined) {
     this.#path = path;
@@ -38,7 +40,7 @@ export class TransactionSource {
   /** Makes the error for a problem on a line. */
   error(line: number, problem: string): KvraftError {
     const place = this.#path === undefined ? "" : ` in ${JSON.stringify(this.#path)}`;
-    return new LineError("USAGE", `Cannot read the transaction${place}: line ${line}: ${problem}`);
+    return new LineError("USAGE", `Cannot read the transaction${place}: line ${line}: ${briefly(problem)}`);
   }
 
   /**

@@ -22,6 +22,7 @@ import { Parts, TransactionSource } from "./parts.ts";
 import { type Statement, statements } from "./statements.ts";
 
 const lineFeed = 0x0a;
+const numberSign = 0x23;
 
 /** The statement keywords as a list for error messages: "if, get, list, ...". */
 const allStatements = [...new Set(statements.map(({ name }) => name.split(" ")[0]))].join(", ");
@@ -31,9 +32,11 @@ export function parseText(text: Bytes, settings: Settings, path: string | undefi
   const reader = new TextReader(settings, new TransactionSource(path));
   let line = 0;
   for (let start = 0; start <= text.length; ) {
-    const found = text.indexOf(lineFeed, start);
-    const end = found === -1 ? text.length : found;
-    reader.readLine(text.subarray(start, end), ++line);
+    line++;
+    while (text[start] === 0x20 || text[start] === 0x09 || text[start] === 0x0d) start++;
+    let end = start;
+    while (end < text.length && text[end] !== lineFeed) end++;
+    if (end > start && text[start] !== numberSign) reader.readLine(text.subarray(start, end), line);
     start = end + 1;
   }
   return reader.finish(line);
@@ -58,10 +61,8 @@ class TextReader {
   readLine(text: Bytes, line: number): void {
     this.#source.at(line, allStatements, () => {
       const split = splitWords(text);
-      const isComment = text.find((byte) => byte !== 0x20 && byte !== 0x09) === 0x23;
-      if (isComment) return;
       if (!split.ok) throw this.#source.error(line, split.problem);
-      if (split.words.length === 0) return;
+      for (const { length } of split.words) this.#source.size.add(length, this.#settings.encoding);
       const parsed = parseCommandLine(split.words.map(escapeBytes), statements, []);
       if (parsed.kind !== "call") throw this.#source.error(line, "found no statement");
       const call = { ...parsed.call, settings: { ...this.#settings } };

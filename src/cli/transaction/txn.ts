@@ -72,7 +72,9 @@ async function readTransaction(context: Context, { positionals, settings }: Call
   if (path === undefined && !context.stdin.hasContent)
     throw usageError("txn needs a transaction: on stdin, or in a file", txnCommand);
   const content =
-    path === undefined ? await readAll(context.stdin) : await context.readFile(path, inputBytesMax);
+    path === undefined
+      ? await readAll(context.stdin, "transaction")
+      : await context.readFile(path, inputBytesMax);
   if (content === undefined)
     throw new KvraftError("NOT_FOUND", `Cannot read ${JSON.stringify(path)}: there is no such file`);
   const text = withoutMark(content);

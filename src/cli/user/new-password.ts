@@ -1,3 +1,4 @@
+import { passwordBytesMax } from "../../kv/users/user-messages.ts";
 import { KvraftError } from "../../lib/error.ts";
 import { usageError } from "../args.ts";
 import { changingCommand } from "../auth/admin-command.ts";
@@ -43,7 +44,8 @@ export function commandWithPassword(
 }
 
 async function newPassword(context: Context, user: string): Promise<string> {
-  if (!context.stdin.isTerminal) return passwordIn(await readAll(context.stdin), "on stdin");
+  if (!context.stdin.isTerminal)
+    return passwordIn(await readAll(context.stdin, "password", passwordBytesMax + "\r\n".length), "on stdin");
   const password = usablePassword(await context.askSecret(`New password of ${user}: `), "that was typed");
   if (password === (await context.askSecret("Type it again: "))) return password;
   throw new KvraftError("USAGE", "Cannot use the new password: the two lines differ; nothing was changed");

@@ -1,4 +1,5 @@
 import type { User } from "../../client/kv-client.ts";
+import { withoutControls } from "../../lib/text.ts";
 import { changingCommand, showingCommand } from "../auth/admin-command.ts";
 import { nameArgument } from "../auth/login-options.ts";
 import type { Call, Client, Command } from "../context.ts";
@@ -71,7 +72,7 @@ const show = showingCommand(
         if (role !== undefined)
           lines.push(`role ${roleName}\n`, ...permissionLines(role, settings).map((line) => `  ${line}`));
       }
-      return lines.join("");
+      return withoutControls(lines.join(""));
     };
   },
 );
@@ -108,5 +109,5 @@ function changeRoles(verb: "grant" | "revoke", { positionals }: Call): (client: 
 }
 
 function userLine({ name, roles }: User): string {
-  return `${name}\t${roles.join(",") || "-"}\n`;
+  return withoutControls(`${name}\t${roles.join(",") || "-"}\n`);
 }

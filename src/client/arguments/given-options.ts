@@ -1,5 +1,7 @@
 /** Validates the arguments for creating a client, so that a mistake throws at once and not in some later call. */
+
 import { type Address, formatAddress, parseAddress, splitServers } from "../../lib/address.ts";
+import { startOfText } from "../../lib/text.ts";
 import { ClientEnd } from "../../rpc/client-end.ts";
 
 /** Returns `given`. Throws TypeError unless it is a list of at least one ClientEnd (the connection to one server). */
@@ -66,5 +68,5 @@ export function checkClusterId(given: string | undefined): string | undefined {
 
 export function shown(given: unknown): string {
   const text = typeof given === "string" ? JSON.stringify(given) : String(given);
-  return text.length <= 80 ? text : `${text.slice(0, 80)}...`;
+  return text.length <= 80 ? text : `${startOfText(text, 80)}...`;
 }

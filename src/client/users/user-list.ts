@@ -3,7 +3,6 @@ import { type Access, accesses } from "../../kv/users/user-change.ts";
 import type { UsersView } from "../../kv/users/user-messages.ts";
 import { type Bytes, compareBytes, fromHex, fromUtf8 } from "../../lib/bytes.ts";
 import { type ByteReader, DecodeError } from "../../lib/codec.ts";
-import { printable } from "../../rpc/printable.ts";
 
 export interface User {
   readonly name: string;
@@ -52,14 +51,14 @@ export function readUserList(payload: ByteReader): UserList {
       isEnabled: view.isEnabled === true,
       isComplete: view.isComplete === true,
       checksPeers: typeof view.checksPeers === "boolean" ? view.checksPeers : undefined,
-      user: printable(view.user) || undefined,
+      user: nameOf(view.user) || undefined,
       users: view.users.map(({ name, roles, hasPassword }) => ({
-        name: printable(name),
-        roles: roles.map(printable),
+        name: nameOf(name),
+        roles: roles.map(nameOf),
         hasPassword: hasPassword === true,
       })),
       roles: view.roles.map(({ name, permissions }) => ({
-        name: printable(name),
+        name: nameOf(name),
         permissions: permissions.map(permissionOf),
       })),
     };
@@ -87,4 +86,9 @@ function boundOf(hex: unknown): Bytes {
   const bytes = typeof hex === "string" ? fromHex(hex) : undefined;
   if (bytes === undefined) throw new DecodeError("a permission has a key that is not hexadecimal");
   return bytes;
+}
+
+/** Keeps every name that a server accepts as it is, because programs pass it back. No such name has a control character. */
+function nameOf(text: string): string {
+  return text.replace(/\p{Cc}/gu, "?");
 }

@@ -1,6 +1,7 @@
 import * as fs from "node:fs";
-import { type Bytes, concatBytes } from "../../lib/bytes.ts";
+import type { Bytes } from "../../lib/bytes.ts";
 import { KvraftError, messageOf } from "../../lib/error.ts";
+import { GrowingBytes } from "../../lib/growing-bytes.ts";
 import { codeOf } from "../error-code.ts";
 import { kindOf } from "./file-kind.ts";
 import { rightsAdviceFor } from "./rights-advice.ts";
@@ -59,18 +60,15 @@ function openPipe(path: string, waitMs: number): Promise<number> {
 }
 
 function readToEnd(path: string, file: GivenFile, bytesMax: number): Bytes {
-  const chunks: Bytes[] = [];
-  let length = 0;
-  for (const chunk of givenFileChunks(path, file)) {
-    length += chunk.length;
-    if (length > bytesMax)
+  const content = new GrowingBytes(bytesMax);
+  for (const chunk of givenFileChunks(path, file, new Uint8Array(chunkBytes))) {
+    if (file.bytes > bytesMax || !content.add(chunk))
       throw new KvraftError(
         "INVALID_ARGUMENT",
         `Cannot read ${JSON.stringify(path)}: it is longer than ${bytesMax} bytes, the most that is read`,
       );
-    chunks.push(chunk);
   }
-  return concatBytes(chunks);
+  return content.bytes;
 }
 
 /**
@@ -96,11 +94,14 @@ export function openGivenFile(path: string): GivenFile | undefined {
   }
 }
 
-/** Yields the content of an open file in chunks, and closes the file at the end. Throws a KvraftError (IO_ERROR). */
-export function* givenFileChunks(path: string, { descriptor }: GivenFile): Generator<Bytes> {
+/**
+ * Yields the content of an open file in chunks, and closes the file at the end. With `reused`, each chunk overwrites the one
+ * before. Throws a KvraftError (IO_ERROR).
+ */
+export function* givenFileChunks(path: string, { descriptor }: GivenFile, reused?: Bytes): Generator<Bytes> {
   try {
     for (;;) {
-      const chunk = new Uint8Array(chunkBytes);
+      const chunk = reused ?? new Uint8Array(chunkBytes);
       const count = fs.readSync(descriptor, chunk);
       if (count === 0) return;
       yield chunk.subarray(0, count);

@@ -1,4 +1,5 @@
-import { HttpError, quoted } from "../http-error.ts";
+import { abridged } from "../../lib/text.ts";
+import { HttpError } from "../http-error.ts";
 import { type HttpResponse, jsonResponse } from "../wire/response.ts";
 import { figuresOfCluster } from "./figures.ts";
 import type { ApiCall, Route } from "./route.ts";
@@ -56,7 +57,11 @@ function probe(kind: "live" | "ready", { host, given }: ApiCall): HttpResponse {
   const checks = all.filter(({ name }) => given.check === undefined || name === given.check);
   if (checks.length === 0) {
     const names = all.map(({ name }) => name).join(", ");
-    throw new HttpError(404, "NoPath", `There is no check ${quoted(given.check!)}; wanted one of ${names}`);
+    throw new HttpError(
+      404,
+      "NoPath",
+      `There is no check ${JSON.stringify(abridged(given.check!))}; wanted one of ${names}`,
+    );
   }
   const passes = checks.every(({ isOk }) => isOk);
   const lines = checks

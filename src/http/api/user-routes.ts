@@ -1,8 +1,9 @@
 import { roleJson } from "../../client/record-json.ts";
 import type { Access } from "../../kv/users/user-change.ts";
 import { type Bytes, fromUtf8Strict, toUtf8 } from "../../lib/bytes.ts";
+import { abridged } from "../../lib/text.ts";
 import { passwordOf, unauthenticated, usersUnknown } from "../authorization.ts";
-import { badRequest, HttpError, quoted } from "../http-error.ts";
+import { badRequest, HttpError } from "../http-error.ts";
 import { jsonResponse } from "../wire/response.ts";
 import type { ApiCall, Route } from "./route.ts";
 
@@ -143,7 +144,7 @@ async function textsOf<Name extends string>(
     throw badRequest(`the body must be a JSON object with a string in ${required.join(" and ")}`);
   for (const [name, value] of Object.entries(json)) {
     if (!known.includes(name))
-      throw badRequest(`unknown field ${quoted(name)}; wanted one of ${known.join(", ")}`);
+      throw badRequest(`unknown field ${JSON.stringify(abridged(name))}; wanted one of ${known.join(", ")}`);
     if (typeof value !== "string" || !value.isWellFormed()) throw badRequest(`"${name}" must be a string`);
   }
   return json;

@@ -11,6 +11,7 @@ import {
 } from "../../lib/bytes.ts";
 import { DecodeError, readU32 } from "../../lib/codec.ts";
 import { KvraftError } from "../../lib/error.ts";
+import { startOfBytes } from "../../lib/text.ts";
 import { corruption } from "../corruption.ts";
 import { runPath } from "../folder-names.ts";
 import type { TableFile } from "../manifest.ts";
@@ -305,7 +306,7 @@ export function keptBytes({ bytes, recordEnd }: RowPointer, start: number): Byte
  * hexadecimal digits.
  */
 export function printableKey(key: Bytes): string {
-  const shown = key.subarray(0, keyBytesShown);
+  const shown = startOfBytes(key, keyBytesShown);
   const text = fromUtf8Strict(shown);
   const isText = text !== undefined && !/\p{C}/u.test(text);
   const more = key.length > keyBytesShown ? "..." : "";

@@ -24,8 +24,10 @@
  *
  * Example, `askFolder` for boot number 3: 01 01 03 0123456789ABCDEF.
  */
+
 import { unreachable } from "../../lib/assert.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
+import { startOfText } from "../../lib/text.ts";
 import type { NodeId } from "../../raft/types.ts";
 import { type Boot, noId } from "../../rpc/hello.ts";
 import { printable } from "../../rpc/printable.ts";
@@ -184,5 +186,5 @@ const noBoot: Boot = { number: 0, id: noId };
 
 /** Cuts a long text so that it fits into `helloTextBytesMax` bytes. To be safe, the cut assumes 4 bytes per character. */
 function shortened(text: string): string {
-  return Buffer.byteLength(text) <= helloTextBytesMax ? text : text.slice(0, helloTextBytesMax / 4);
+  return Buffer.byteLength(text) <= helloTextBytesMax ? text : startOfText(text, helloTextBytesMax / 4);
 }

@@ -3,6 +3,7 @@ import { isPermitted } from "../../kv/users/permissions.ts";
 import type { Credential, Grant, UsersView } from "../../kv/users/user-messages.ts";
 import type { User } from "../../kv/users/user-rows.ts";
 import type { Users } from "../../kv/users/user-table.ts";
+import { abridged } from "../../lib/text.ts";
 import type { ClusterTime } from "../../replica/cluster-time.ts";
 import type { Asker, Source } from "../caller.ts";
 import type { Problem } from "../command-limits.ts";
@@ -164,7 +165,7 @@ function byCertificate(name: string | undefined, user: User | undefined): Verdic
   if (name === undefined)
     return refusal("The connection has no verified client certificate; log in with a password");
   return refusal(
-    `The certificate names ${JSON.stringify(name.slice(0, 255))}, who is no user; add that user, or log in with a password`,
+    `The certificate names ${JSON.stringify(abridged(name, 255))}, who is no user; add that user, or log in with a password`,
   );
 }
 

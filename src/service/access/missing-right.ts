@@ -1,6 +1,7 @@
 import { type KeyRange, rangeOfPrefix } from "../../kv/key-range.ts";
 import { isPermitted, type Request, type Rights } from "../../kv/users/permissions.ts";
 import { type Bytes, equalBytes, fromUtf8Strict, toHex } from "../../lib/bytes.ts";
+import { startOfBytes } from "../../lib/text.ts";
 
 /** A "permission denied" message shows at most this many bytes of a key, so that the message fits into the error reply. */
 const shownBytesMax = 100;
@@ -24,7 +25,7 @@ export function missingRight(request: Request, rights: Rights): string {
 /** Describes a key or a range for a message. Keys longer than `bytesMax` are truncated. */
 export function describeKeys(keys: Bytes | KeyRange, bytesMax = shownBytesMax): string {
   const show = (key: Bytes) => {
-    const part = key.subarray(0, bytesMax);
+    const part = startOfBytes(key, bytesMax);
     const text = fromUtf8Strict(part);
     return `${text === undefined ? `0x${toHex(part)}` : JSON.stringify(text)}${key.length > bytesMax ? "..." : ""}`;
   };

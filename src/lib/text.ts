@@ -1,0 +1,35 @@
+/** Puts text of users into messages and printed commands. */
+import type { Bytes } from "./bytes.ts";
+
+/** Returns the first `lengthMax` UTF-16 units of a text, or one less if the cut would split a character. */
+export function startOfText(text: string, lengthMax: number): string {
+  return text.slice(0, (text.codePointAt(lengthMax - 1) ?? 0) > 0xffff ? lengthMax - 1 : lengthMax);
+}
+
+/** Returns the first `bytesMax` bytes, or up to three less if the cut would split a character of UTF-8. */
+export function startOfBytes(bytes: Bytes, bytesMax: number): Bytes {
+  let end = bytesMax;
+  while (end > Math.max(0, bytesMax - 3) && (bytes[end] ?? 0) >> 6 === 2) end--;
+  return bytes.subarray(0, (bytes[end] ?? 0) >= 0xc0 ? end : bytesMax);
+}
+
+/** Cuts a long text, and marks the cut. */
+export function abridged(text: string, lengthMax = 60): string {
+  return text.length > lengthMax ? `${startOfText(text, lengthMax)}…` : text;
+}
+
+/** Control characters other than tab and line feed, and characters that turn the direction of the text after them. */
+const terminalControls = /[^\P{Cc}\t\n]|[\u202a-\u202e\u2066-\u2069]/gu;
+
+/** Writes the characters that could control a terminal as escapes of JSON. */
+export function withoutControls(text: string): string {
+  return text.replace(
+    terminalControls,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+}
+
+/** Returns a word of a POSIX shell that stands for exactly this text. */
+export function shellWord(text: string): string {
+  return /^[\p{L}\p{N}_@%+:,./-]+$/u.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+}
