@@ -1,5 +1,6 @@
 import { type BackupRow, type OtherRow, SqliteBackupWriter } from "../env/tables/sqlite-backup.ts";
-import { leasePrefix } from "../kv/keys.ts";
+import { keyOfRow, rowCovers } from "../kv/expiry/expiry-index.ts";
+import { expiryPrefix, leasePrefix } from "../kv/keys.ts";
 import { readMeta } from "../kv/state-machine.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { DecodeError } from "../lib/codec.ts";
@@ -77,6 +78,9 @@ export class BackupWriter {
   }
 
   #addOther(row: OtherRow): void {
+    const { storeKey, value } = row;
+    if (storeKey[0] === expiryPrefix && !rowCovers(storeKey, value, this.#file.expiresOf(keyOfRow(storeKey))))
+      return;
     this.#file.addOther(row);
     this.#checksum.add(row);
     this.#hasOtherRows = true;

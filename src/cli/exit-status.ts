@@ -10,7 +10,7 @@ import { KvraftError } from "../lib/error.ts";
  * | 2 | An argument, configuration, file, data folder or port cannot be used, or a change of the members was refused. |
  * | 3 | No server accepted the request, and nothing was changed. Or a server cannot start yet (no address, full disk). |
  * | 4 | The server refused the request. |
- * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or writing to stdout failed. |
+ * | 5 | The outcome is unknown: the request may have been carried out, or may still be. Or its answer is lost. |
  * | 126, 127 | The command of `lock`, `elect` or `watch --exec` cannot be started, or was not found. |
  * | 130, 143 | A signal ended the command: SIGINT, SIGTERM. |
  */
@@ -65,8 +65,11 @@ export function exitStatusOf(error: unknown): number {
   if (error instanceof Interruption) return error.status;
   const outcome = failedOutcomeOf(error);
   if (outcome === "refused" && isAboutMembers(error)) return exitStatus.usage;
-  // `ErrResultGone` is a success: an earlier attempt of the request was applied, and only its result is no longer stored.
-  if (outcome === "done" && codeOf(error) === "ErrResultGone") return exitStatus.done;
+  // The request was applied, but the answer that a script waits for is missing. So this is never a success.
+  if (outcome === "done" && codeOf(error) === "ErrResultGone")
+    return (error as { readonly isTrue?: boolean }).isTrue === false
+      ? exitStatus.negative
+      : exitStatus.unknown;
   if (outcome !== undefined) return statusByOutcome[outcome];
   return error instanceof KvraftError ? exitStatus.usage : exitStatus.fault;
 }

@@ -13,7 +13,7 @@ import type { AnswerHead } from "../rpc/reply.ts";
 import { checkClusterId, checkEnds, checkTimeout } from "./arguments/given-options.ts";
 import { abortable, type CallOptions, timeoutOf } from "./call-options.ts";
 import { configuredTimeoutOf, newClientEnd } from "./client-ends.ts";
-import { attemptTimeoutMs } from "./client-limits.ts";
+import { attemptTimeoutMs, olderClusterMs } from "./client-limits.ts";
 import type { ClientEnv, KVClientOptions } from "./client-options.ts";
 import { credentialsOf } from "./client-tls.ts";
 import { KVError } from "./kv-error.ts";
@@ -49,6 +49,7 @@ export class ClientCore {
   /** Functions that close temporary connections, one for each running call of `onOwnConnections`. `close` runs them all. */
   readonly #closers = new Set<() => Promise<unknown>>();
   #isClosed = false;
+  #olderUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(given: readonly ClientEnd[], options: KVClientOptions) {
     // Clients share no connection: it has one login, and either client would close it for both.
@@ -126,6 +127,23 @@ export class ClientCore {
       return await run(calls);
     } finally {
       await close();
+    }
+  }
+
+  /**
+   * Calls `send` with true, so that it uses the commands of feature level 5. If the cluster has not reached that level, calls
+   * it again with false, and does so at once for a while.
+   */
+  async withNewest<T>(send: (isNewest: boolean) => Promise<T>): Promise<T> {
+    const { clock } = this.env;
+    if (clock.monotonicMs() < this.#olderUntilMs) return send(false);
+    try {
+      return await send(true);
+    } catch (error) {
+      if (!(error instanceof KVError) || error.code !== "ErrLevel" || error.outcome !== "refused")
+        throw error;
+      this.#olderUntilMs = clock.monotonicMs() + olderClusterMs;
+      return send(false);
     }
   }
 

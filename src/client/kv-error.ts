@@ -32,6 +32,10 @@ export class KVError extends Error {
   readonly code: string;
   /** Only with the code `ErrCompacted`: the oldest revision that can still be read. */
   declare readonly oldestRevision?: number;
+  /** Only with the code `ErrResultGone`: the revision of the database after the call. */
+  declare readonly revision?: number;
+  /** Only with the code `ErrResultGone`: whether the conditions were true. Servers below feature level 5 do not know it. */
+  declare readonly isTrue?: boolean;
 
   constructor(outcome: Outcome, code: string, message: string, oldestRevision?: number) {
     super(message);
@@ -51,17 +55,22 @@ export function ignoreKVError(error: unknown): void {
 }
 
 /** Returns the KVError for a write that was committed, but whose result is an error status such as `ErrNotNumber`. */
-export function failureOf(name: string, status: Exclude<DecidedStatus, "OK">, reason?: string): KVError {
-  if (status === "ErrResultGone") {
-    const text = `The servers have applied the attempt to ${name} earlier, and do not keep its result any more`;
-    return new KVError("done", status, text);
-  }
+export function failureOf(name: string, status: keyof typeof reasons, reason?: string): KVError {
   const text = `Cannot ${name}, and nothing was changed: ${reason || reasons[status]}`;
   // `ErrPermissionLost` means that the permission was revoked while the write was in flight. Report it as an ordinary
   // `ErrPermission`, because the difference does not matter to the caller.
   return status === "ErrPermissionLost"
     ? new KVError("refused", "ErrPermission", text)
     : new KVError("done", status, text);
+}
+
+/** Returns the KVError for a write that an earlier attempt has applied, and whose results the servers do not keep. */
+export function resultGone(name: string, revision: number, isTrue: boolean | undefined): KVError {
+  const branch =
+    isTrue === undefined ? "" : isTrue ? "; its conditions were true" : "; a condition was false";
+  const text = `The servers have applied the attempt to ${name} earlier, at revision ${revision}, and do not keep its result any more`;
+  const facts = isTrue === undefined ? { revision } : { revision, isTrue };
+  return Object.assign(new KVError("done", "ErrResultGone", text + branch), facts);
 }
 
 const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = {

@@ -29,11 +29,12 @@ import { checkExpire, ExpireCommand, encodeExpire } from "./commands/expire.ts";
 import { checkLevelCommand, encodeLevelCommand, LevelCommand } from "./commands/level.ts";
 import { checkPut, encodePut, PutCommand } from "./commands/put.ts";
 import { decodeRenewals, encodeRenew, type Renewal, RenewCommand } from "./commands/renew.ts";
+import { decodeSweptRows, encodeSweep, SweepCommand } from "./commands/sweep.ts";
 import { TestCommand } from "./commands/test.ts";
 import { encodeTransactionCommand, TransactionCommand } from "./commands/transaction.ts";
 import { UsersCommand } from "./commands/users.ts";
-import { testLevel } from "./level.ts";
-import { checkTransaction, usesLifetimes } from "./transaction/transaction.ts";
+import { leaseLevel, testLevel } from "./level.ts";
+import { checkTransaction, levelOfTransaction, type Transaction } from "./transaction/transaction.ts";
 import { clusterLogin } from "./users/login.ts";
 import { decodeUserChange, encodeUserChange, type UserChange } from "./users/user-change.ts";
 
@@ -48,14 +49,15 @@ export type Command =
   | RenewCommand
   | ExpireCommand
   | UsersCommand
+  | SweepCommand
   | TestCommand;
 
 /**
- * The types of encoded commands. A transaction that uses leases or expiry has its own type, `timed-transaction`, so that the
- * type byte alone shows which features a server needs to apply the command. An old server without leases does not know this
- * type, and reports that it must be upgraded.
+ * The types of encoded commands. A transaction has one type for each feature level that has added operations, so that the
+ * type byte alone shows which level a server needs to apply the command. An older server does not know the type, and reports
+ * that it must be upgraded.
  */
-type EncodedType = Command["type"] | "timed-transaction";
+type EncodedType = Command["type"] | "timed-transaction" | "wide-transaction";
 
 /**
  * The number of each type in an encoded command. Logs contain these numbers: a number never changes, and is never used for
@@ -74,6 +76,8 @@ const typeNumbers: Record<EncodedType, number> = {
   renew: 9,
   expire: 10,
   users: 11,
+  "wide-transaction": 12,
+  sweep: 13,
 };
 const typesByNumber: readonly (EncodedType | undefined)[] = typesInOrder();
 
@@ -94,6 +98,8 @@ const typeLevels: Record<EncodedType, number> = {
   renew: 3,
   expire: 3,
   users: 4,
+  "wide-transaction": 5,
+  sweep: 5,
 };
 
 /** Maps a command's type byte to the feature level that the command needs. An unknown type maps to Infinity. */
@@ -138,6 +144,8 @@ export function encodeCommand(writer: ByteWriter, command: Command): void {
       return encodeExpire(writer, command);
     case "users":
       return encodeUserChange(writer, command.change);
+    case "sweep":
+      return encodeSweep(writer, command);
     case "test":
       return;
     default:
@@ -203,6 +211,19 @@ export function expireCommand(timeMs: number, upToMs: number, count: number): By
   return writer.take();
 }
 
+export function sweepCommand(timeMs: number, rows: readonly Bytes[]): Bytes {
+  const writer = new ByteWriter();
+  encodeCommand(writer, { type: "sweep", timeMs, session: undefined, ...nobody, rows });
+  return writer.take();
+}
+
+/** Returns an encoded transaction that belongs to no session. */
+export function transactionCommand(transaction: Transaction): Bytes {
+  const writer = new ByteWriter();
+  encodeCommand(writer, { type: "transaction", timeMs: 0, session: undefined, ...nobody, transaction });
+  return writer.take();
+}
+
 /**
  * Decodes a command. Keys and values may be views of `bytes`. Throws DecodeError when the bytes are not exactly one command.
  */
@@ -236,9 +257,10 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
     case "boots":
       return new BootsCommand(reader);
     case "transaction":
-    case "timed-transaction": {
+    case "timed-transaction":
+    case "wide-transaction": {
       const command = new TransactionCommand(reader);
-      checkTransactionType(type, usesLifetimes(command.transaction));
+      checkTransactionType(type, levelOfTransaction(command.transaction));
       return command;
     }
     case "level":
@@ -251,6 +273,8 @@ function decodeBody(type: EncodedType, reader: ByteReader): Command {
       return new ExpireCommand(reader);
     case "users":
       return new UsersCommand(reader);
+    case "sweep":
+      return new SweepCommand(reader);
     case "test":
       return new TestCommand(reader);
     default:
@@ -270,6 +294,7 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
       return checkBoots(reader);
     case "transaction":
     case "timed-transaction":
+    case "wide-transaction":
       return checkTransactionType(type, checkTransaction(reader));
     case "level":
       return checkLevelCommand(reader);
@@ -283,6 +308,9 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
     case "users":
       decodeUserChange(reader);
       return;
+    case "sweep":
+      decodeSweptRows(reader);
+      return;
     case "test":
       return;
     default:
@@ -291,15 +319,15 @@ function checkBody(type: EncodedType, reader: ByteReader): void {
 }
 
 function encodedTypeOf(command: Command): EncodedType {
-  return command.type === "transaction" && usesLifetimes(command.transaction)
-    ? "timed-transaction"
-    : command.type;
+  if (command.type !== "transaction") return command.type;
+  const level = levelOfTransaction(command.transaction);
+  return level > leaseLevel ? "wide-transaction" : level === leaseLevel ? "timed-transaction" : "transaction";
 }
 
-function checkTransactionType(type: EncodedType, isTimed: boolean): void {
-  if (isTimed !== (type === "timed-transaction"))
+function checkTransactionType(type: EncodedType, level: number): void {
+  if (typeLevels[type] !== level)
     throw new DecodeError(
-      `a transaction ${isTimed ? "with" : "without"} leases or expiry has the type ${typeNumbers[type]}`,
+      `a transaction with operations of level ${level} has the type ${typeNumbers[type]}`,
     );
 }
 

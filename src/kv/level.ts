@@ -4,7 +4,7 @@ import { KvraftError } from "../lib/error.ts";
  * The highest feature level that this build supports. A cluster's feature level says which commands and formats its log and
  * its state may contain. That level never falls: see DESIGN.md.
  */
-export const supportedLevel: number = 4;
+export const supportedLevel: number = 5;
 
 /** From this feature level on, the state machine keeps a history: the events and the old values of the keys. */
 export const historyLevel = 2;
@@ -14,6 +14,15 @@ export const leaseLevel = 3;
 
 /** The feature level from which a cluster supports users and roles. */
 export const usersLevel = 4;
+
+/** From this feature level on, no command and no linearizable read sees a key or a lease after its time. */
+export const overdueLevel = 5;
+
+/** The feature level that adds the transactions of type `wide-transaction` (command.ts). */
+export const wideLevel = 5;
+
+/** From this feature level on, a session keeps the branches of a transaction whose result it has dropped. */
+export const branchesLevel = 5;
 
 /** The feature level that a cluster needs for the command `test`. Only tests start servers that support this level. */
 export const testLevel: number = supportedLevel + 1;

@@ -13,13 +13,15 @@
  * - The session is at most `sessionLifeMs` old.
  * - The session was created later than every session that the table has evicted.
  */
+
 import { assert } from "../lib/assert.ts";
 import { type Bytes, copyBytes, emptyBytes } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { type Linked, LinkedList } from "../lib/linked-list.ts";
+import { goneResult, noBranches } from "./branches.ts";
 import type { SessionStamp } from "./command-head.ts";
 import { type KeptPayload, KeptPayloads, newPayload } from "./kept-payloads.ts";
-import { plainResult, type Result } from "./result.ts";
+import type { Result } from "./result.ts";
 import { type Status, statusNumber, statusOf } from "./result-status.ts";
 import {
   keptPayloadBytesMax,
@@ -37,6 +39,8 @@ interface KeptResult {
   readonly status: Status;
   readonly revision: number;
   readonly payload: Bytes | undefined;
+  /** See branches.ts. */
+  readonly branches?: number;
 }
 
 interface Session {
@@ -153,7 +157,14 @@ export class SessionTable {
   }
 
   /** Records the result of an applied command, for retries. `admit` must have returned `apply` for the command. */
-  record(stamp: SessionStamp, principal: number, index: number, clockMs: number, result: Result): void {
+  record(
+    stamp: SessionStamp,
+    principal: number,
+    index: number,
+    clockMs: number,
+    result: Result,
+    branches = noBranches,
+  ): void {
     let session = this.#sessions.get(stamp.name);
     if (session !== undefined && isExpired(session, clockMs)) {
       this.#end(session);
@@ -162,7 +173,9 @@ export class SessionTable {
     session ??= this.#open(stamp, principal, clockMs);
     assert(stamp.sequence === session.last + 1, "a session applies its commands in order");
     session.last = stamp.sequence;
-    session.results.push(result.payload.length === 0 ? result : this.#keepPayload(session, index, result));
+    session.results.push(
+      result.payload.length === 0 ? result : this.#keepPayload(session, index, result, branches),
+    );
     const acknowledged = Math.min(stamp.acknowledged, session.last - 1) - session.first + 1;
     if (acknowledged > 0) {
       // Fast path for dropping a single acknowledged result: unlike `splice`, `shift` allocates no array.
@@ -190,9 +203,9 @@ export class SessionTable {
       if (!principals.has(session.principal)) continue;
       session.payloads = session.payloads?.filter((place) => {
         const at = place.sequence - session.first;
-        const { status, revision } = session.results[at]!;
-        if (status !== "OK") return true;
-        session.results[at] = { status, revision, payload: undefined };
+        const kept = session.results[at]!;
+        if (kept.status !== "OK") return true;
+        session.results[at] = { ...kept, payload: undefined };
         this.#payloads.remove(place);
         if (!session.byChange.isListed) this.#byChange.add(session.byChange);
         return false;
@@ -239,13 +252,18 @@ export class SessionTable {
    * Returns a copy of a result, which the session keeps to answer retries. The copy has no payload if the payload is larger
    * than `keptPayloadBytesMax` bytes.
    */
-  #keepPayload(session: Session, index: number, { status, revision, payload }: Result): KeptResult {
-    if (payload.length > keptPayloadBytesMax) return { status, revision, payload: undefined };
+  #keepPayload(
+    session: Session,
+    index: number,
+    { status, revision, payload }: Result,
+    branches: number,
+  ): KeptResult {
+    if (payload.length > keptPayloadBytesMax) return { status, revision, payload: undefined, branches };
     const place = newPayload(session, session.last, index, payload.length);
     this.#payloads.add(place);
     session.payloads ??= [];
     session.payloads.push(place);
-    return { status, revision, payload: copyBytes(payload) };
+    return { status, revision, payload: copyBytes(payload), branches };
   }
 
   #dropOldestPayload(): void {
@@ -253,8 +271,8 @@ export class SessionTable {
     const { owner: session, sequence } = place;
     this.#payloads.remove(place);
     assert(session.payloads!.shift() === place, "a session's payloads go in their order");
-    const { status, revision } = session.results[sequence - session.first]!;
-    session.results[sequence - session.first] = { status, revision, payload: undefined };
+    const at = sequence - session.first;
+    session.results[at] = { ...session.results[at]!, payload: undefined };
     if (!session.byChange.isListed) this.#byChange.add(session.byChange);
   }
 
@@ -314,11 +332,13 @@ function isExpired(session: Session, clockMs: number): boolean {
 }
 
 /** Returns the answer to a retried command: its saved result. Returns ErrResultGone if the result's data was not kept. */
-function resultOf({ status, revision, payload }: KeptResult): Result {
-  return payload === undefined ? plainResult("ErrResultGone", revision) : { status, revision, payload };
+function resultOf({ status, revision, payload, branches = noBranches }: KeptResult): Result {
+  return payload === undefined ? goneResult(revision, branches) : { status, revision, payload };
 }
 
 const sessionVersion = 2;
+/** In an encoded session, this bit of a status says that branches follow. It is set only from level 5 on. */
+const branchesFlag = 0x80;
 /** In an encoded session, this value in a payload's size field means that the session has dropped the payload. */
 const goneMark = 1;
 
@@ -327,7 +347,7 @@ const goneMark = 1;
  *
  *     session := version u8 (2), principal varint, bornMs varint, activeMs varint, activeIndex varint,
  *                last varint, first varint, result*
- *     result  := status u8, revision varint, payload
+ *     result  := status u8, [branches varint], revision varint, payload        `branches` if the status has 128 added
  *     payload := 0                                     the command returned no payload
  *              | 1                                     the payload was dropped
  *              | size varint, logIndex varint, data    `data` has `size - 1` bytes; `logIndex` is that of the command
@@ -345,8 +365,9 @@ function encodeSession(session: Session): Bytes {
   writer.varint(session.last);
   writer.varint(session.first);
   let payloadsBefore = 0;
-  for (const { status, revision, payload } of session.results) {
-    writer.u8(statusNumber(status));
+  for (const { status, revision, payload, branches = noBranches } of session.results) {
+    writer.u8(statusNumber(status) | (branches === noBranches ? 0 : branchesFlag));
+    if (branches !== noBranches) writer.varint(branches);
     writer.varint(revision);
     if (payload === undefined) writer.varint(goneMark);
     else if (payload.length === 0) writer.varint(0);
@@ -383,17 +404,19 @@ function decodeSession(name: string, record: Bytes): Session {
  * result has a payload, also lists the payload in `session.payloads`.
  */
 function decodeKeptResult(reader: ByteReader, session: Session, sequence: number): void {
-  const status = statusOf(reader.u8());
+  const first = reader.u8();
+  const status = statusOf(first & ~branchesFlag);
   if (status === undefined) throw new DecodeError("a session has a result with an unknown status");
+  const branches = (first & branchesFlag) === 0 ? noBranches : reader.varint();
   const revision = reader.varint();
   const mark = reader.varint();
   if (mark <= goneMark) {
-    session.results.push({ status, revision, payload: mark === goneMark ? undefined : emptyBytes });
+    session.results.push({ status, revision, payload: mark === goneMark ? undefined : emptyBytes, branches });
     return;
   }
   const index = reader.varint();
   const payload = copyBytes(reader.raw(mark - 1));
-  session.results.push({ status, revision, payload });
+  session.results.push({ status, revision, payload, branches });
   session.payloads ??= [];
   session.payloads.push(newPayload(session, sequence, index, payload.length));
 }

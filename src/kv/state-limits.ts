@@ -66,6 +66,8 @@ export const ttlMsMin = 10;
 export const ttlMsMax = 3653 * 86_400_000;
 /** At most this many leases exist at the same time. Each takes about 200 bytes of memory. */
 export const leasesMax = 500_000;
+/** From level 5 on, a user who may write no key gets no lease while this many exist. Writers need the rest for their locks. */
+export const readerLeasesMax = leasesMax / 2;
 /** At most this many keys may be attached to one lease, so that a single command can delete them all when the lease ends. */
 export const leaseKeysMax = visitedKeysMax;
 /** The estimated bookkeeping memory, in bytes, for each key that is attached to a lease. */
@@ -86,6 +88,8 @@ export const renewalsMax = 1024;
 export const expireCountMax = 4096;
 /** An `expire` command stops after this many bytes of keys and values. The next `expire` command continues the work. */
 export const expireBytesMax = 4 * 1024 * 1024;
+/** One `sweep` command removes at most this many rows of the expiry index. That takes about 2 ms. */
+export const sweptRowsMax = 512;
 /** The maximum number of users. It is low because deleting a role may rewrite every user, which blocks the event loop. */
 export const usersMax = 4096;
 /** The maximum number of roles. There is a limit because every replica holds all roles in memory. */

@@ -4,6 +4,7 @@ import { crc32 } from "../lib/checksum.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { KvraftError, messageOf, replaceNodeAdvice } from "../lib/error.ts";
 import { type BootRow, decodeBoots } from "./admitted-boots.ts";
+import { branchesOf } from "./branches.ts";
 import { type Command, decodeCommand } from "./command.ts";
 import type { SessionStamp } from "./command-head.ts";
 import { executeBoots } from "./commands/boots.ts";
@@ -13,11 +14,14 @@ import { executeDelete } from "./commands/delete.ts";
 import { executeLevel } from "./commands/level.ts";
 import { executePut } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
+import { executeSweep } from "./commands/sweep.ts";
 import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { executeUsers } from "./commands/users.ts";
-import { type Execution, stepBytes } from "./execution.ts";
+import { type Execution, type OnChange, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
+import type { OutdatedRows } from "./expiry/expiry-index.ts";
+import { Overdue } from "./expiry/overdue.ts";
 import type { HistoryListener } from "./history/event-log.ts";
 import type { Event } from "./history/event-reader.ts";
 import type { RowHead } from "./history/event-row.ts";
@@ -37,7 +41,7 @@ import { checkLevel, historyLevel, leaseLevel, supportedLevel, usersLevel } from
 import { type PageLimits, writePage } from "./page-writer.ts";
 import { isAboutLeases, type RangeRead } from "./range-read.ts";
 import { plainResult, type Result } from "./result.ts";
-import { statusNumber } from "./result-status.ts";
+import { isDecided, statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
 import type { Store } from "./store.ts";
@@ -60,6 +64,8 @@ interface Running {
  * event loop. A step visits one key of the store. This many steps take less than a millisecond.
  */
 const sliceSteps = 256;
+/** One slice of the loading of leases reads this many rows, which takes a few ms. */
+const loadedRowsMax = 2048;
 
 /**
  * The replicated state machine: a deterministic function of the log. Replicas that applied the same entries hold the same
@@ -84,6 +90,7 @@ export class StateMachine {
    * How many more keys a long-running command may visit before it must pause and let the event loop run. See `sliceSteps`.
    */
   #stepsLeft = sliceSteps;
+  #loading: Generator<undefined, void, undefined> | undefined;
 
   /**
    * Reads the state from the store. `applied` is the index of the last log entry that was applied to this state. Throws a
@@ -96,13 +103,15 @@ export class StateMachine {
 
   /**
    * Reads the state from the store again, after a snapshot has replaced the store's content. `applied` is the index of the
-   * last log entry that was applied to the new state. Throws the same errors as the constructor.
+   * last log entry that was applied to the new state. Throws the same errors as the constructor. Many leases are read
+   * later: see `isLoading`.
    */
   reload(applied: number): void {
     const state = this.#state;
     const { store, revision: oldRevision } = state;
     this.#running?.execution.abandon();
     this.#running = undefined;
+    this.#loading?.return();
     this.#applied = applied;
     try {
       const meta = readMeta(store, state.supportedLevel);
@@ -113,7 +122,8 @@ export class StateMachine {
       state.compactRevision = meta.compactRevision;
       state.events.load(meta.historyBytes);
       state.expiries.walkFrom = meta.walkFrom;
-      if (meta.level >= leaseLevel) state.leases.load();
+      this.#loading = meta.level >= leaseLevel ? state.leases.load() : undefined;
+      this.continueLoading();
       if (meta.level >= usersLevel) state.users.load();
       store.raiseHistoryFloor(meta.compactRevision);
       this.#hash = meta.hash;
@@ -124,8 +134,24 @@ export class StateMachine {
       state.bootsChanges++;
       state.events.listener?.replaced(oldRevision);
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      throw new KvraftError("CORRUPTION", `Cannot read the state: ${error.message}; ${replaceNodeAdvice}`);
+      throw asCorruption(error);
+    }
+  }
+
+  /**
+   * Whether `leases` is still incomplete. Reading 500,000 leases takes a second, so an owner with an event loop calls
+   * `continueLoading` in slices before it applies an entry. Otherwise the first command reads the rest.
+   */
+  get isLoading(): boolean {
+    return this.#loading !== undefined;
+  }
+
+  continueLoading(): void {
+    try {
+      for (let rows = 0; rows < loadedRowsMax && this.#loading !== undefined; rows++)
+        if (this.#loading.next().done === true) this.#loading = undefined;
+    } catch (error) {
+      throw asCorruption(error);
     }
   }
 
@@ -234,6 +260,25 @@ export class StateMachine {
     return this.#state.expiries.firstMs;
   }
 
+  /** Searches the expiry index for rows that the command `sweep` can remove. Begins at the first row without `from`. */
+  findOutdated(from: Bytes | undefined, mayGoOn: () => boolean): OutdatedRows {
+    const { expiries } = this.#state;
+    return expiries.findOutdated(from ?? expiries.walkFrom, mayGoOn);
+  }
+
+  /** Grows whenever rows are deleted that no compaction of the history accounts for. Not replicated. */
+  get freedCount(): number {
+    return this.#state.expiries.removedCount + this.#state.leases.counts.ended;
+  }
+
+  /** Whether a read of the present state may show a key or a lease that is overdue at the lease time `leaseMs`. */
+  mayShowOverdue(read: Bytes | RangeRead, leaseMs: number): boolean {
+    const overdue = Overdue.at(this.#state, leaseMs);
+    return (
+      overdue !== undefined && (read instanceof Uint8Array ? overdue.hasKey(read) : overdue.mayBeIn(read))
+    );
+  }
+
   get sessionCount(): number {
     return this.#sessions.size;
   }
@@ -247,6 +292,7 @@ export class StateMachine {
    */
   applyCommand(index: number, data: Bytes): Result | undefined {
     this.#checkNext(index);
+    while (this.isLoading) this.continueLoading();
     const state = this.#state;
     const command = decodeOrStop(index, data);
     const clockMs = Math.max(state.clockMs, command.timeMs);
@@ -258,7 +304,7 @@ export class StateMachine {
         state.clockMs = clockMs;
         const isDuplicate = admission.kind === "duplicate";
         const answer = isDuplicate
-          ? resultForRetry(admission.result, command, state.users.rightsOf(command))
+          ? resultForRetry(admission.result, command, state.users.rightsOf(command), state.level)
           : plainResult(admission.status, state.revision);
         return this.#noteResult(data, answer);
       }
@@ -271,6 +317,10 @@ export class StateMachine {
     }
     this.#advance(index);
     state.clockMs = clockMs;
+    if (command.type === "put" || command.type === "delete") {
+      const overdue = Overdue.at(state, clockMs);
+      if (overdue?.hasKey(command.key) === true) overdue.end(this.#noteChange);
+    }
     const losing = command.type === "users" ? principalsLosingRights(state.users, command.change) : undefined;
     const result = execute(state, command);
     if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
@@ -426,17 +476,28 @@ export class StateMachine {
     this.#running = undefined;
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
-    const result = execution.finish((key, value, { lease, expires }) => {
-      this.#hash = mix(crc32(key, this.#hash), value === undefined ? 0 : value.length + 1);
-      if (value !== undefined) this.#hash = crc32(value, this.#hash);
-      if (lease !== undefined) this.#hash = crc32(toUtf8(lease), this.#hash);
-      if (expires !== undefined) this.#hash = mix(this.#hash, expires);
-    });
+    const result = execution.finish(this.#noteChange);
     this.#stepsLeft -= 1 + execution.finishSteps;
     const { session, principal } = command;
-    if (session !== undefined) this.#sessions.record(session, principal, index, state.clockMs, result);
+    // A transaction that has met too many overdue keys is not done. Its client repeats it with the same number.
+    if (session !== undefined && isDecided(result.status))
+      this.#sessions.record(
+        session,
+        principal,
+        index,
+        state.clockMs,
+        result,
+        branchesOf(command, result, state.level),
+      );
     return this.#noteResult(data, result);
   }
+
+  readonly #noteChange: OnChange = (key, value, { lease, expires }) => {
+    this.#hash = mix(crc32(key, this.#hash), value === undefined ? 0 : value.length + 1);
+    if (value !== undefined) this.#hash = crc32(value, this.#hash);
+    if (lease !== undefined) this.#hash = crc32(toUtf8(lease), this.#hash);
+    if (expires !== undefined) this.#hash = mix(this.#hash, expires);
+  };
 }
 
 function begin(state: State, command: LongCommand): Execution {
@@ -461,11 +522,18 @@ function execute(state: State, command: Exclude<Command, LongCommand>): Result {
       return executeCompact(state, command);
     case "users":
       return executeUsers(state, command);
+    case "sweep":
+      return executeSweep(state, command);
     case "test":
       return executeTest(state);
     default:
       return unreachable(command);
   }
+}
+
+function asCorruption(error: unknown): unknown {
+  if (!(error instanceof DecodeError)) return error;
+  return new KvraftError("CORRUPTION", `Cannot read the state: ${error.message}; ${replaceNodeAdvice}`);
 }
 
 /** Mixes `value` into a rolling hash. If two hashes differ, they still differ after the same value is mixed into both. */

@@ -119,6 +119,7 @@ export class ClusterTime {
   /** Wall time minus the cluster's lease clock, in ms, as set by the last `clock` command. */
   #offsetMs = 0;
   #checkedAtMs = 0;
+  #correctedIndex = 0;
   /** The timestamp of the last command that this leader proposed, in ms on the lease clock. 0 if there is none. */
   #stampedMs = 0;
   /** The voters that have replied to this node in the term `#heardTerm`. */
@@ -244,6 +245,11 @@ export class ClusterTime {
    */
   get preparedMs(): number {
     return Math.floor(this.#leaseMs);
+  }
+
+  /** Until this log entry is applied, the state's wall time may be far behind. Call `prepare` first. */
+  get correctedIndex(): number {
+    return this.#correctedIndex;
   }
 
   /** The cluster's wall time for the next command, in ms since 1970. Call `prepare` first to update it. */
@@ -398,7 +404,9 @@ export class ClusterTime {
     const writer = new ByteWriter(24);
     const head = { timeMs, session: undefined, ...nobody };
     encodeCommand(writer, { type: "clock", ...head, wallMs: timeMs + offsetMs });
-    if (!propose(writer.take()).ok) return;
+    const started = propose(writer.take());
+    if (!started.ok) return;
+    if (this.#isOffsetDue || offsetMs - this.#offsetMs >= wallOffMsMax) this.#correctedIndex = started.index;
     this.#isOffsetDue = false;
     this.#offsetMs = offsetMs;
     this.#stampedMs = timeMs;

@@ -495,6 +495,10 @@ export class Driver {
    */
   #applyCommitted(): boolean {
     const { clock } = this.#options;
+    if (this.#options.machine.isLoading && !this.#isInstalling) {
+      this.#options.machine.continueLoading();
+      return false;
+    }
     let untilMs = 0;
     let appliedCount = 0;
     for (;;) {

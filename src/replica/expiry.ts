@@ -71,8 +71,7 @@ export class Expiry {
 
   /**
    * Proposes an `expire` command if a lease or key has expired. Call this after `ClusterTime.prepare`, and before proposing
-   * a client's command. `expire` then comes first in the log, so the client's command normally sees no expired lease or key.
-   * It may still see some if very many have expired, because one `expire` command removes only a limited number.
+   * a client's command. `expire` then comes first in the log, so the client's command seldom meets anything overdue.
    */
   proposeIfDue(): void {
     const { machine, time } = this.#options;

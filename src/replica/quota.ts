@@ -1,6 +1,7 @@
 import type { Limits } from "../config/config.ts";
 import { formatSize } from "../config/units.ts";
 import type { Clock } from "../env/clock.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
 import type { LevelDB } from "../leveldb/level-db.ts";
 import { fileBytesOf } from "../leveldb/properties.ts";
 import type { Persister } from "../raftlog/persister.ts";
@@ -11,6 +12,7 @@ export interface QuotaOptions {
   /** The server's limits. Do not cache the values, because `quotaBytes` may change while the server runs. */
   readonly limits: Pick<Limits, "quotaBytes" | "segmentBytes" | "memtableBytes">;
   readonly store: LevelDB;
+  readonly machine: Pick<StateMachine, "freedCount">;
   readonly persister: Pick<Persister, "bytes">;
   readonly driver: Pick<Driver, "applied" | "sealUpTo" | "isInstalling">;
   readonly log: (level: "warn" | "info", line: string) => void;
@@ -47,6 +49,8 @@ export class Quota {
    * files. A merge frees the versions below that floor, so another one is useful only after the floor has risen.
    */
   #mergedFloor = 0;
+  /** `machine.freedCount` at the same moment. Ended leases and swept rows free space without a new floor. */
+  #mergedFreedCount = 0;
   /**
    * Set while a full compaction is planned: the log index up to which the store must flush before the compaction starts. The
    * flush comes first because it saves `historyFloor`. The compaction needs that value to know which old revisions it may
@@ -100,7 +104,7 @@ export class Quota {
   }
 
   #freeSpace(): void {
-    const { clock, store, persister, driver, limits } = this.#options;
+    const { clock, store, persister, driver, limits, machine } = this.#options;
     const nowMs = clock.monotonicMs();
     if (nowMs - this.#freedAtMs < freeEveryMs || driver.isInstalling || store.failure !== undefined) return;
     this.#freedAtMs = nowMs;
@@ -113,7 +117,9 @@ export class Quota {
     // Run a full compaction of the store if revisions were discarded since the last one. They use disk space until their
     // files are compacted, and automatic compaction can miss a few large old values, because it only samples the keys.
     // The work takes two calls of this method: the first flushes the memtable, and a later one starts the compaction.
-    if (this.#mergeIndex === undefined && store.historyFloor > this.#mergedFloor) {
+    const hasGarbage = store.historyFloor > this.#mergedFloor || machine.freedCount > this.#mergedFreedCount;
+    if (this.#mergeIndex === undefined && hasGarbage) {
+      this.#mergedFreedCount = machine.freedCount;
       this.#mergedFloor = store.historyFloor;
       this.#mergeIndex = driver.applied.index;
       driver.sealUpTo(this.#mergeIndex);

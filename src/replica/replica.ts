@@ -22,6 +22,7 @@ import { CorruptionCheck } from "./corruption-check.ts";
 import { Driver, type DriverOwner } from "./driver.ts";
 import { checkEntries } from "./entry-check.ts";
 import { Expiry } from "./expiry.ts";
+import { ExpirySweep } from "./expiry-sweep.ts";
 import {
   checkApplied,
   type DataFolder,
@@ -139,6 +140,7 @@ export class Replica {
   readonly boots: MemberBoots;
   readonly time: ClusterTime;
   readonly expiry: Expiry;
+  readonly sweep: ExpirySweep;
   readonly level: ClusterLevel;
   readonly history: HistoryCompaction;
   readonly freshness: Freshness;
@@ -185,7 +187,10 @@ export class Replica {
       this.quota = new Quota({
         ...{ clock: env.clock, limits: config.limits, log: options.log },
         ...{ store: this.store, persister: this.log, driver: this.driver },
+        machine: this.machine,
       });
+      const { machine, driver, time, quota } = this;
+      this.sweep = new ExpirySweep({ clock: env.clock, machine, driver, time, quota });
       this.history = new HistoryCompaction({
         ...{ clock: env.clock, history: config.history, quota: this.quota },
         ...{ machine: this.machine, raft: this.raft, driver: this.driver, time: this.time },
@@ -414,6 +419,7 @@ export class Replica {
       lostLeadership: () => {
         this.freshness.lostLeadership();
         this.expiry.lostLeadership();
+        this.sweep.lostLeadership();
         services.lostLeadership();
       },
       turnBegins: () => {

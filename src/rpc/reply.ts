@@ -10,7 +10,7 @@
  *              | record (kv/key-record.ts)                                       the same, with the flag `withLife`
  *              | text bytes                                                      Status: JSON
  *              | isLeader u8, leader bytes                                       IsLeader
- *              | index varint                                                    ReadIndex: apply this entry, then read
+ *              | index varint, [leaseMs varint]                                  ReadIndex: apply this entry, then read
  *              | page (kv/range-read.ts)                                         Range
  *              | nothing                                                         the rest
  *

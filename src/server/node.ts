@@ -244,6 +244,7 @@ export class Node {
     this.replica.time.check();
     this.replica.level.check();
     this.replica.history.check();
+    this.replica.sweep.check();
     this.service.expire();
     this.users.tick();
     this.service.watches.sweep();

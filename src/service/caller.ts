@@ -80,6 +80,11 @@ interface AnyRead extends Caller {
   readonly isStale: boolean;
   /** About how many bytes of memory this request takes while it waits. */
   readonly waitingBytes: number;
+  /**
+   * The leader's lease time when it gave the read index. The read shows nothing that is overdue then. 0 if the read needs no
+   * such check. The service sets it.
+   */
+  leaseMs: number;
 }
 
 /** Reads one key. */
@@ -111,7 +116,7 @@ export interface PageRead extends AnyRead {
 
 /**
  * A follower's ReadIndex request. The leader replies with its last applied log index. The follower may answer its own
- * pending reads once it has applied that index.
+ * pending reads once it has applied that index, and judges them by `leaseMs`.
  */
 export interface IndexRead extends AnyRead {
   readonly type: "index";

@@ -287,6 +287,8 @@ class ClientRequest implements Caller, ReplyTo {
 }
 
 abstract class ReadRequest extends ClientRequest {
+  leaseMs = 0;
+
   get isStale(): boolean {
     return (this.options & isStale) !== 0;
   }
@@ -381,7 +383,10 @@ class IndexRequest extends ReadRequest implements IndexRead {
   readonly waitingBytes = requestBytes;
 
   index(index: number): void {
-    this.replies.answer(this, "OK", (body) => body.varint(index));
+    this.replies.answer(this, "OK", (body) => {
+      body.varint(index);
+      if (this.leaseMs > 0) body.varint(this.leaseMs);
+    });
   }
 }
 
@@ -396,5 +401,7 @@ const tooNewText =
 function textOf(status: Status): string {
   if (status === "ErrSessionEnded") return "The session has ended; open another one";
   if (status === "ErrOutOfOrder") return "A command of the session that comes before this one is missing";
+  if (status === "ErrBusy")
+    return "Many keys of the command have expired, and are being deleted; try again in a moment";
   return status;
 }

@@ -24,7 +24,7 @@ export interface ForwarderOptions {
  * Receives the leader's answer to a ReadIndex request: the log index that this node must apply before it answers reads. If
  * the request failed, `index` is undefined and `text` is the error message.
  */
-export type OnIndex = (index: number | undefined, text: string) => void;
+export type OnIndex = (index: number | undefined, text: string, leaseMs?: number) => void;
 
 /**
  * Forwards requests of clients to the leader, and passes the answers back. A request makes at most one such hop: if the
@@ -290,8 +290,9 @@ class IndexCall extends ForwardedCall {
 
   protected answered(result: CallResult): void {
     const reply = replyOf(result);
-    if (reply.kind === "answer") this.#onResult(reply.payload.varint(), "");
-    else this.#onResult(undefined, reply.text);
+    if (reply.kind !== "answer") return this.#onResult(undefined, reply.text);
+    const { payload } = reply;
+    this.#onResult(payload.varint(), "", payload.remaining > 0 ? payload.varint() : 0);
   }
 }
 

@@ -1,8 +1,9 @@
 import type { Limits } from "../config/config.ts";
 import type { Clock } from "../env/clock.ts";
-import { type Command, levelOf } from "../kv/command.ts";
+import { type Command, levelOf, transactionCommand } from "../kv/command.ts";
 import { nobody, type SessionStamp, writeHead } from "../kv/command-head.ts";
 import type { RenewCommand } from "../kv/commands/renew.ts";
+import { overdueLevel, wideLevel } from "../kv/level.ts";
 import type { Result } from "../kv/result.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
 import { resultForRetry } from "../kv/users/apply-check.ts";
@@ -20,10 +21,11 @@ import { bornAheadMsMax } from "../replica/replica-limits.ts";
 import type { AuditLog } from "./access/audit-log.ts";
 import { Gate } from "./access/gate.ts";
 import { type AfterBarrier, ReadBarrier } from "./access/read-barrier.ts";
-import type { Caller, Proposer, Read, Source } from "./caller.ts";
+import type { Caller, KeyRead, PageRead, Proposer, Read, Source } from "./caller.ts";
 import { type KeyCommand, keyProblemOf, type Problem, sizeProblemOf } from "./command-limits.ts";
 import type { Forwarder } from "./forwarder.ts";
 import { needsSpace } from "./needs-space.ts";
+import { PostponedReads } from "./postponed-reads.ts";
 import { ReadyReads } from "./ready-reads.ts";
 import { RenewalBatch } from "./renewal-batch.ts";
 import { openRequestsMax, openRequestsMaxWhenBehind, unansweredReadsMax } from "./service-limits.ts";
@@ -34,7 +36,7 @@ export interface KvServiceOptions {
   readonly clock: Clock;
   readonly machine: StateMachine;
   readonly driver: Pick<Driver, "isReady" | "applied" | "readIndex" | "start" | "schedule">;
-  readonly time: Pick<ClusterTime, "prepare" | "isAhead" | "nextStampMs" | "leaseMs">;
+  readonly time: Pick<ClusterTime, "prepare" | "isAhead" | "nextStampMs" | "leaseMs" | "correctedIndex">;
   readonly expiry: Pick<Expiry, "proposeIfDue">;
   readonly level: Pick<ClusterLevel, "refusalOf">;
   readonly freshness: Pick<Freshness, "ageMs">;
@@ -51,7 +53,7 @@ export interface KvServiceOptions {
   readonly limits: Pick<Limits, "keyBytes" | "valueBytes" | "requestsInFlight">;
 }
 
-/** A batch of reads on a follower. They wait until the follower has applied `index`, the read index from the leader. */
+/** A batch of reads that wait until this node has applied `index`. */
 interface Behind {
   readonly index: number;
   readonly reads: readonly Read[];
@@ -79,12 +81,15 @@ export class KvService {
    * Reads that wait until a quorum has confirmed that this node leads. The reads of one turn of the event loop form a batch.
    * The key is the number of the batch.
    */
-  readonly #unconfirmed = new Map<number, Read[]>();
+  readonly #unconfirmed = new Map<number, Pick<Behind, "reads" | "index">>();
   /** Reads whose ReadIndex round has not started yet. `turnBegins` starts one round for all of them. */
   #newReads: Read[] = [];
   /** Reads that wait until this node has applied more of the log, sorted by the index that they wait for. */
   #behind: Behind[] = [];
   readonly #ready: ReadyReads;
+  readonly #postponed: PostponedReads;
+  /** The applied index at which the postponed reads were tried last. */
+  #triedIndex = 0;
   #batchNumber = 0;
   /** The number of reads that wait for their ReadIndex round, or for this node to apply the resulting index. */
   #waitingReads = 0;
@@ -98,7 +103,12 @@ export class KvService {
     this.#options = options;
     const gate = new Gate(options.machine.users, options.audit, options.isJoining);
     this.gate = gate;
-    this.#ready = new ReadyReads({ ...options, gate });
+    this.#postponed = new PostponedReads(options.clock);
+    const postpone = (read: KeyRead | PageRead): void => {
+      this.#postponed.add(read);
+      options.driver.schedule();
+    };
+    this.#ready = new ReadyReads({ ...options, gate, postpone });
     this.watches = new Watches({ ...options, gate, afterBarrier: (run) => this.afterBarrier(run) });
   }
 
@@ -263,6 +273,7 @@ export class KvService {
     this.#barrier = undefined;
     if (barrier !== undefined) this.read(barrier);
     this.#startRenewals();
+    this.#endOverdue();
     this.#ready.turnBegins();
     if (this.#ready.count > 0) this.#answerReads();
     if (this.#newReads.length === 0) return;
@@ -270,8 +281,35 @@ export class KvService {
     this.#newReads = [];
     const { driver } = this.#options;
     const batch = ++this.#batchNumber;
-    if (driver.isReady && driver.readIndex(batch)) this.#unconfirmed.set(batch, reads);
+    if (!driver.isReady) return this.#askLeader(reads);
+    const index = this.#giveTime(reads);
+    if (index !== undefined && driver.readIndex(batch)) this.#unconfirmed.set(batch, { reads, index });
     else this.#askLeader(reads);
+  }
+
+  /**
+   * Gives the leader's lease time to the reads of a batch, if anything in the state can expire. Returns the log index from
+   * which on the state knows the wall time of that lease time, or undefined if the leader cannot correct its clock now.
+   */
+  #giveTime(reads: readonly Read[]): number | undefined {
+    const { machine, time } = this.#options;
+    const hasTtls = machine.firstExpiryMs !== Number.POSITIVE_INFINITY;
+    if (machine.level < overdueLevel || (!hasTtls && machine.leases.size === 0)) return 0;
+    if (hasTtls && !time.prepare()) return undefined;
+    const { leaseMs } = time;
+    for (const read of reads) read.leaseMs = leaseMs;
+    return hasTtls ? time.correctedIndex : 0;
+  }
+
+  #endOverdue(): void {
+    const { driver, clock } = this.#options;
+    for (
+      let touch = this.#postponed.takeTransaction();
+      touch !== undefined;
+      touch = this.#postponed.takeTransaction()
+    )
+      if (driver.isReady)
+        this.#start(nobodyWaits, transactionCommand(touch), undefined, clock.monotonicMs(), clusterLogin);
   }
 
   /**
@@ -280,6 +318,11 @@ export class KvService {
   turnEnds(): void {
     this.watches.turnEnds();
     const { applied } = this.#options.driver;
+    if (this.#postponed.count > 0 && applied.index !== this.#triedIndex && !this.#options.machine.isLoading) {
+      this.#triedIndex = applied.index;
+      this.#ready.add(this.#postponed.takeAll());
+      this.#answerReads();
+    }
     if (this.#behind.length === 0 || this.#behind[0]!.index > applied.index) return;
     while (this.#behind.length > 0 && this.#behind[0]!.index <= applied.index)
       this.#ready.add(this.#countAsReady(this.#behind.shift()!.reads));
@@ -291,9 +334,11 @@ export class KvService {
    * that the reads must see.
    */
   readable(batch: number): void {
-    const reads = this.#unconfirmed.get(batch);
-    if (reads === undefined) return;
+    const confirmed = this.#unconfirmed.get(batch);
+    if (confirmed === undefined) return;
     this.#unconfirmed.delete(batch);
+    const { reads, index } = confirmed;
+    if (index > this.#options.driver.applied.index) return this.#awaitIndex(reads, index);
     this.#ready.add(this.#countAsReady(reads));
     this.#answerReads();
   }
@@ -324,10 +369,12 @@ export class KvService {
     for (const chain of this.#waiters.takeAll())
       for (let waiter: Waiter<Proposer> | undefined = chain; waiter !== undefined; waiter = waiter.next)
         waiter.reply?.unknown("This node lost the leadership before the outcome was known");
-    const waiting = [...this.#unconfirmed.values(), this.#newReads].map((reads) => this.#countAsReady(reads));
+    const unconfirmed = Array.from(this.#unconfirmed.values(), ({ reads }) => reads);
+    const waiting = [...unconfirmed, this.#newReads].map((reads) => this.#countAsReady(reads));
     this.#unconfirmed.clear();
     this.#newReads = [];
-    for (const reads of [this.#ready.takeAll(), ...waiting]) for (const read of reads) this.#refuseRead(read);
+    for (const reads of [this.#ready.takeAll(), this.#postponed.takeAll(), ...waiting])
+      for (const read of reads) this.#refuseRead(read);
   }
 
   /**
@@ -343,6 +390,14 @@ export class KvService {
         read.source.hold(-read.waitingBytes);
         this.#options.forwarder.read(read);
       }
+    if (this.#postponed.count === 0) return;
+    const { isReady } = this.#options.driver;
+    for (const read of this.#postponed.takeLate((read) => (isReady ? read.remainingMs : behindMsMax))) {
+      read.source.hold(-read.waitingBytes);
+      if (isReady)
+        read.refused("ErrBusy", "Many keys have expired, and are being deleted; try again in a moment");
+      else this.#options.forwarder.read(read);
+    }
   }
 
   /**
@@ -359,7 +414,14 @@ export class KvService {
     }
     const admission = this.#options.machine.admit(session, caller.login?.principal ?? nobody.principal);
     if (admission.kind === "duplicate")
-      caller.done(resultForRetry(admission.result, command, this.gate.rightsOf(caller.login)));
+      caller.done(
+        resultForRetry(
+          admission.result,
+          command,
+          this.gate.rightsOf(caller.login),
+          this.#options.machine.level,
+        ),
+      );
     else if (admission.kind === "refuse" && admission.status === "ErrSessionEnded")
       caller.refused("ErrSessionEnded", `The session ${session.name} has ended; open another one`);
     else return false;
@@ -373,7 +435,13 @@ export class KvService {
   #problemOf(command: KeyCommand, bytes: number): Problem | undefined {
     const { machine, level, limits, quota } = this.#options;
     const wanted = levelOf(command);
-    if (wanted > machine.level) return level.refusalOf(wanted);
+    if (wanted > machine.level) {
+      const problem = level.refusalOf(wanted);
+      // A client has an older form of such a transaction. It must not wait for a member that is away.
+      return command.type === "transaction" && wanted === wideLevel
+        ? { ...problem, status: "ErrLevel" }
+        : problem;
+    }
     if (quota.isExceeded && needsSpace(command)) return { status: "ErrQuota", text: quota.problem };
     return sizeProblemOf(command, bytes, limits);
   }
@@ -409,14 +477,21 @@ export class KvService {
       }
     }
     if (asked.length > 0)
-      this.#options.forwarder.readIndex((index, text) => this.#confirmed(asked, index, text));
+      this.#options.forwarder.readIndex((index, text, leaseMs = 0) =>
+        this.#confirmed(asked, index, text, leaseMs),
+      );
   }
 
-  #confirmed(reads: readonly Read[], index: number | undefined, text: string): void {
+  #confirmed(reads: readonly Read[], index: number | undefined, text: string, leaseMs: number): void {
     if (index === undefined) {
       for (const read of this.#countAsReady(reads)) this.#refuseRead(read, text);
       return;
     }
+    for (const read of reads) read.leaseMs = leaseMs;
+    this.#awaitIndex(reads, index);
+  }
+
+  #awaitIndex(reads: readonly Read[], index: number): void {
     const at = this.#behind.findLastIndex((behind) => behind.index <= index) + 1;
     this.#behind.splice(at, 0, { index, reads, sinceMs: this.#options.clock.monotonicMs() });
     this.#options.driver.schedule();
@@ -449,11 +524,12 @@ export class KvService {
   /** The number of requests that wait for their answer. */
   get inFlightCount(): number {
     const { forwarder } = this.#options;
-    const reads = this.#waitingReads + this.#ready.count;
+    const reads = this.#waitingReads + this.#ready.count + this.#postponed.count;
     return this.#waiters.count + this.#waitingRenewals + reads + forwarder.count;
   }
 }
 
+const nobodyWaits: Proposer = { done() {}, refused() {}, unknown() {} };
 const busyText = "Too many requests wait already; try again in a moment";
 const leaderBusyText = "The leader transfers its leadership, or too many writes wait; try again in a moment";
 /**

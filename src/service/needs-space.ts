@@ -9,8 +9,15 @@ export function needsSpace(command: Command): boolean {
   return command.type === "put" || (command.type === "transaction" && mayGrow(command.transaction));
 }
 
-function mayGrow({ ifTrue, ifFalse }: Transaction): boolean {
-  return ifTrue.some(grows) || ifFalse.some(grows);
+function mayGrow({ ifTrue, ifFalse, continuesAfterFailure }: Transaction): boolean {
+  return [ifTrue, ifFalse].some(
+    (branch) => branch.some(grows) && (continuesAfterFailure || !mustFail(branch)),
+  );
+}
+
+/** Whether a branch begins by granting one lease twice. A write under a lock does that when the lock is lost. */
+function mustFail([first, second]: readonly Operation[]): boolean {
+  return first?.type === "grant" && second?.type === "grant" && first.lease === second.lease;
 }
 
 function grows(operation: Operation): boolean {

@@ -1,6 +1,7 @@
 import type { Clock } from "../env/clock.ts";
-import { isAboutLeases } from "../kv/range-read.ts";
+import { isAboutLeases, type RangeRead } from "../kv/range-read.ts";
 import type { StateMachine } from "../kv/state-machine.ts";
+import type { Bytes } from "../lib/bytes.ts";
 import { KvraftError } from "../lib/error.ts";
 import type { ClusterTime } from "../replica/cluster-time.ts";
 import type { Driver } from "../replica/driver.ts";
@@ -23,6 +24,8 @@ export interface ReadyReadsOptions {
    * next page at the same revision.
    */
   readonly revisionsInUse: Pick<RevisionsInUse, "note">;
+  /** Takes a read that would show something overdue. It must wait until a command has ended that. */
+  readonly postpone: (read: KeyRead | PageRead) => void;
 }
 
 type SmallRead = KeyRead | IndexRead;
@@ -110,6 +113,7 @@ export class ReadyReads {
     }
     const ageMs = this.#ageFor(read);
     try {
+      if (this.#isPostponed(read, read.key)) return 0;
       const found = read.wantsRecord ? machine.getRecord(read.key) : machine.get(read.key);
       if (found === undefined) read.value(undefined, ageMs);
       else if (found instanceof Uint8Array) read.value(found, ageMs);
@@ -149,6 +153,7 @@ export class ReadyReads {
       };
       const leaseMs = isAboutLeases(read.range) ? time.leaseMs : undefined;
       try {
+        if (revision === 0 && this.#isPostponed(read, read.range)) return Number.POSITIVE_INFINITY;
         revisionsInUse.note(revision === 0 ? machine.revision : revision);
         read.page(this.#ageFor(read), (answer) => machine.writePage(answer, read.range, limits, leaseMs));
       } catch (error) {
@@ -164,6 +169,17 @@ export class ReadyReads {
     const problem = gate.isEnabled ? gate.refusalOf(read, read) : undefined;
     if (problem !== undefined) read.refused(problem.status, problem.text);
     return problem !== undefined;
+  }
+
+  #isPostponed(read: KeyRead | PageRead, keys: Bytes | RangeRead): boolean {
+    const { machine, postpone } = this.#options;
+    const mustWait = machine.isLoading
+      ? read.leaseMs > 0 || (!(keys instanceof Uint8Array) && isAboutLeases(keys))
+      : read.leaseMs > 0 && machine.mayShowOverdue(keys, read.leaseMs);
+    if (!mustWait) return false;
+    read.source.hold(read.waitingBytes);
+    postpone(read);
+    return true;
   }
 
   #ageFor(read: Read): Age | undefined {

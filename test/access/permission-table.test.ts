@@ -91,6 +91,7 @@ const requests: Record<Request["type"], string | Record<string, object>> = {
   boots: "record the start of a member",
   level: "raise the level",
   expire: "remove expired keys and leases",
+  sweep: "tidy the index of expiry times",
 };
 
 function needsOf(request: Request): string {

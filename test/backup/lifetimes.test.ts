@@ -7,7 +7,7 @@ import { BackupWriter } from "../../src/backup/backup-writer.ts";
 import { restoredState } from "../../src/backup/restored-state.ts";
 import { stateRowOf } from "../../src/backup/state-row.ts";
 import { levelCommand, usersCommand } from "../../src/kv/command.ts";
-import { usersLevel } from "../../src/kv/level.ts";
+import { usersLevel, wideLevel } from "../../src/kv/level.ts";
 import { StateMachine } from "../../src/kv/state-machine.ts";
 import type { UserChange } from "../../src/kv/users/user-change.ts";
 import { decodeRows } from "../../src/leveldb/install/row-chunk.ts";
@@ -142,4 +142,21 @@ test("a restored cluster has the users and roles of its backup, and not the keys
     before.roles,
     [],
   ]);
+});
+
+test("a backup has no index rows of keys that were deleted or lost their time to live", () => {
+  const replica = timedState();
+  replica.run(put("timed"), put("gone", { expiry: { ttlMs: 3_600_000 } }));
+  replica.run({ type: "delete", key: toUtf8("gone"), returnsPrevious: false });
+  using file = new Database(save(replica), { readonly: true });
+  const rows = file.query("SELECT CAST(substr(key, 10) AS TEXT) FROM state WHERE substr(key, 1, 1) = x'74'");
+  expect(rows.values()).toEqual([["both"]]);
+});
+
+test("a key that is pinned to its lease is still pinned after a restore", () => {
+  const replica = new TimedReplica(wideLevel);
+  replica.run(grant(lease, 10_000), put("lock", { lease, isPinned: true }));
+  const next = restored(save(replica));
+  next.run(put("lock"));
+  expect(next.machine.getRecord(toUtf8("lock"))!.lease).toBe(lease);
 });

@@ -135,7 +135,7 @@ describe("an error", () => {
     ],
     [new FakeKvError("refused", "the key is too long"), 4, "kvraft: the key is too long\n"],
     [new FakeKvError("unknown", "no answer in 5s"), 5, "kvraft: no answer in 5s\n"],
-    [new KVError("done", "ErrResultGone", "the answer is gone"), 0, "kvraft: the answer is gone\n"],
+    [new KVError("done", "ErrResultGone", "the answer is gone"), 5, "kvraft: the answer is gone\n"],
     [new KVError("done", "ErrNotNumber", "it is no number"), 1, "kvraft: it is no number\n"],
     [new AssertionError("a true sentence"), 1, "kvraft: this is a bug in kvraft\n"],
   ];

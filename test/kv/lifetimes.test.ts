@@ -61,7 +61,7 @@ test("a transaction with leases or expiry cannot pass as one of level 2", () => 
     expect([levelOfType(bytes), levelOf(decodeCommand(bytes))]).toEqual([level, level]);
     bytes[1] = level === 3 ? 5 : 8;
     for (const read of [decodeCommand, checkCommand])
-      expect(() => read(bytes)).toThrow("leases or expiry has the type");
+      expect(() => read(bytes)).toThrow(/operations of level \d has the type/);
   }
 });
 
@@ -150,12 +150,12 @@ test.each(["delete", "expired"])(
 test("the number of leases and the bytes of their keys are limited", () => {
   const tableOf = (size: number, attachedBytes: number) =>
     ({ size, attachedBytes, get: (_) => undefined }) as LeaseTable;
-  const full = new LeaseChanges(tableOf(leasesMax - 1, attachedBytesMax - 200));
+  const full = new LeaseChanges(tableOf(leasesMax - 1, attachedBytesMax - 200), leasesMax, () => false);
   expect([full.grant(lease, 10), full.grant(leaseId(2), 10)]).toEqual(["OK", "ErrLeaseLimit"]);
   expect(["a", "b"].map((key) => full.move(toUtf8(key), undefined, lease))).toEqual(["OK", "ErrLeaseLimit"]);
   full.undoTo(0);
   expect(full.grant(leaseId(2), 10)).toBe("OK");
-  const empty = new LeaseChanges(tableOf(0, 0));
+  const empty = new LeaseChanges(tableOf(0, 0), leasesMax, () => false);
   empty.grant(lease, 10);
   const key = new Uint8Array(65_536);
   expect(many(130, () => empty.move(key, undefined, lease)).indexOf("ErrLeaseLimit")).toBe(127);

@@ -61,9 +61,9 @@ export class TimedReplica extends Replica {
   /** The lease time of the next command. */
   nowMs = 1_000;
 
-  constructor() {
+  constructor(level = leaseLevel) {
     super();
-    this.propose(levelCommand(leaseLevel));
+    this.propose(levelCommand(level));
     this.setWall(1_800_000_000_000);
   }
 

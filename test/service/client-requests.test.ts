@@ -70,6 +70,7 @@ class Scene {
     expiry: { proposeIfDue() {} },
     time: {
       leaseMs: 0,
+      correctedIndex: 0,
       prepare: () => true,
       nextStampMs: () => nowMs,
       isAhead: (timeMs, byMs) => timeMs > nowMs + byMs,

@@ -9,6 +9,7 @@ import { ManualClock } from "../rpc/memory-net.ts";
 test("a page is not read for a client that has stopped waiting, so that many clients cannot waste all work", () => {
   const [clock, replica] = [new ManualClock(), new Replica()];
   const reads = new ReadyReads({
+    postpone: () => {},
     gate: new Gate(replica.machine.users),
     ...{ clock, machine: replica.machine, driver: { applied: { index: 0, term: 0 } } },
     ...{ time: { leaseMs: 0 }, freshness: { ageMs: 0 }, revisionsInUse: new RevisionsInUse(clock, 60_000) },
@@ -21,6 +22,7 @@ test("a page is not read for a client that has stopped waiting, so that many cli
       type: "page",
       source,
       isStale: false,
+      leaseMs: 0,
       mayForward: false,
       remainingMs: 1500,
       waitingBytes: 0,

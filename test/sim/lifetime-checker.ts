@@ -1,7 +1,7 @@
 import { type Command, levelOf } from "../../src/kv/command.ts";
 import type { ExpireCommand } from "../../src/kv/commands/expire.ts";
 import type { RenewCommand } from "../../src/kv/commands/renew.ts";
-import { leaseLevel } from "../../src/kv/level.ts";
+import { leaseLevel, overdueLevel } from "../../src/kv/level.ts";
 import type { Result } from "../../src/kv/result.ts";
 import type { StateMachine } from "../../src/kv/state-machine.ts";
 import type { Transaction } from "../../src/kv/transaction/transaction.ts";
@@ -65,15 +65,18 @@ export class LifetimeChecker {
     usersAreOn: boolean,
   ): Map<string, ModelRecord | undefined> | undefined {
     const model = this.#model;
-    const before = levelOf(command) === leaseLevel ? new Map(model.records) : undefined;
+    const isTimed =
+      ["transaction", "renew", "expire"].includes(command.type) && levelOf(command) >= leaseLevel;
+    const before = isTimed ? new Map(model.records) : undefined;
     this.#isInUse ||= before !== undefined;
     model.clockMs = machine.clockMs;
     model.wallMs = machine.clockMs + machine.wallOffsetMs;
     if (this.#isInUse) this.#checkDue();
+    if (this.#isInUse && machine.level >= overdueLevel) this.#checkUnseen(command, result);
     if (command.type === "put") model.put(fromUtf8(command.key), new Uint8Array(command.value));
     else if (command.type === "delete") model.delete(fromUtf8(command.key));
     else if (command.type === "transaction") this.#run(command.transaction, result);
-    else if (command.type === "renew") this.#renew(command, result, usersAreOn);
+    else if (command.type === "renew") this.#renew(machine, command, result, usersAreOn);
     else if (command.type === "expire") this.#expire(machine, command, result);
     if (before === undefined) return undefined;
     assert(
@@ -85,6 +88,58 @@ export class LifetimeChecker {
     for (const [key, record] of model.records)
       if (record !== before.get(key)) changes.set(key, modelOfRecord(record));
     return changes;
+  }
+
+  /**
+   * Call this before `applied`, also for a command that was not done. Follows what a client's command has ended before its
+   * own work, and returns the deleted keys.
+   */
+  endedFirst(machine: StateMachine, command: Command): Map<string, undefined> {
+    const model = this.#model;
+    const ended = new Map<string, undefined>();
+    const isOfClient = command.type === "put" || command.type === "delete" || command.type === "transaction";
+    if (!this.#isInUse || !isOfClient || machine.level < overdueLevel) return ended;
+    const { clockMs, wallOffsetMs } = machine;
+    if (machine.revision > model.revision)
+      for (const { kind, key } of machine.eventsFrom(model.revision + 1))
+        if (kind === "expired") ended.set(fromUtf8(key), undefined);
+    for (const [id, { deadlineMs }] of model.leases) {
+      if (deadlineMs > clockMs || machine.leases.get(id)?.deadlineMs === deadlineMs) continue;
+      model.leases.delete(id);
+      this.counts.expiredLeases++;
+      this.#expiredMs.set(id, this.#nowMs());
+      this.#checkPromise(id);
+    }
+    for (const [key, { lease, expires = Infinity }] of model.records) {
+      const hasLostLease = lease !== undefined && !model.leases.has(lease);
+      assert(!hasLostLease || ended.has(key), `"${key}" ends with its lease`);
+      if (!ended.has(key)) continue;
+      assert(hasLostLease || expires <= clockMs + wallOffsetMs, `a command ends "${key}" before its time`);
+      model.records.delete(key);
+    }
+    if (ended.size > 0) model.revision++;
+    return ended;
+  }
+
+  /** A command must find what it would find if everything overdue had ended. */
+  #checkUnseen(command: Command, { status, payload }: Result): void {
+    const { leases, records, clockMs, wallMs } = this.#model;
+    const model = Object.assign(new TransactionModel(), this.#model);
+    model.leases = new Map([...leases].filter(([, { deadlineMs }]) => deadlineMs > clockMs));
+    model.records = new Map(
+      [...records].filter(
+        ([, { lease, expires = Infinity }]) =>
+          expires > wallMs && (lease === undefined || model.leases.has(lease)),
+      ),
+    );
+    if (command.type === "put" || command.type === "delete") {
+      const key = fromUtf8(command.key);
+      assert(model.records.has(key) === records.has(key), `a ${command.type} meets the overdue key "${key}"`);
+    }
+    if (command.type !== "transaction") return;
+    const { transaction } = command;
+    const found = status === "OK" ? decodeTransactionResult(new ByteReader(payload), transaction) : status;
+    assert(Bun.deepEquals(found, model.run(transaction)), "a transaction sees nothing that is overdue");
   }
 
   /** Compares a replica that has applied the whole log with the model. */
@@ -116,14 +171,15 @@ export class LifetimeChecker {
       );
   }
 
-  #renew({ renewals }: RenewCommand, { payload }: Result, usersAreOn: boolean): void {
+  #renew(machine: StateMachine, { renewals }: RenewCommand, { payload }: Result, usersAreOn: boolean): void {
     const { leases, clockMs } = this.#model;
     const told = renewedIn(payload);
     for (const { principal, ids } of renewals)
       for (const reader = new ByteReader(ids); reader.remaining > 0; ) {
         const id = reader.id();
         // A renewal without a user can be under way while users are turned on. It must renew nothing.
-        const ttlMs = usersAreOn && principal === 0 ? 0 : (leases.get(id)?.ttlMs ?? 0);
+        const isOverdue = machine.level >= overdueLevel && (leases.get(id)?.deadlineMs ?? 0) <= clockMs;
+        const ttlMs = isOverdue || (usersAreOn && principal === 0) ? 0 : (leases.get(id)?.ttlMs ?? 0);
         assert(told.shift() === ttlMs, "a renewal succeeds if and only if the lease exists");
         this.counts[ttlMs === 0 ? "lateRenewals" : "renewals"]++;
         if (ttlMs === 0) continue;

@@ -212,14 +212,15 @@ export class StateChecker {
     assert(index > this.#lastIndex, `entry ${index} is applied for the first time before any later one`);
     this.#lastIndex = index;
     this.#applied.set(index, found);
-    const before = this.#revision;
     assert(
-      found.revisionBefore === before,
-      `entry ${index} finds revision ${found.revisionBefore}, wanted ${before}`,
+      found.revisionBefore === this.#revision,
+      `entry ${index} finds revision ${found.revisionBefore}, wanted ${this.#revision}`,
     );
+    const command = decodeCommand(data);
+    this.#commit({ type: "expire" }, this.lifetimes.endedFirst(machine, command));
+    const before = this.#revision;
     // A refused command was not applied.
     if (!isDecided(found.status)) return;
-    const command = decodeCommand(data);
     if (this.#isDuplicate(index, command, found)) return;
     this.permissions.applied(index, command, result);
     if (found.status === "ErrPermissionLost") return;
@@ -235,7 +236,7 @@ export class StateChecker {
       this.#notePut(index, operation);
   }
 
-  #commit({ type }: Command, changes: Ran["changes"]): void {
+  #commit({ type }: Pick<Command, "type">, changes: Ran["changes"]): void {
     if (changes.size === 0) return;
     this.versions.commit(++this.#revision, changes);
     if (type === "transaction") this.transactions++;

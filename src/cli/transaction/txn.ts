@@ -46,6 +46,7 @@ export const txnCommand: Command = {
     "  0  the conditions are true, and the changes are made",
     "  1  a condition is false, and the operations of else were carried out; or an operation failed and nothing was changed",
     "  2  the transaction has a mistake; stderr names the line, and nothing was sent",
+    "  5  the outcome is unknown, or the results are lost; stderr names the branch and the revision if they are known",
   ].join("\n"),
   examples: [
     "kvraft txn transfer.txt",

@@ -1,6 +1,6 @@
 import { type DecidedStatus, isDecided, type Status, statusOf } from "../../kv/result-status.ts";
 import { type Address, parseAddress } from "../../lib/address.ts";
-import { fromUtf8 } from "../../lib/bytes.ts";
+import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
 import { printable } from "../../rpc/printable.ts";
@@ -17,6 +17,8 @@ export type Reply<Payload> =
       readonly status: Exclude<DecidedStatus, "OK">;
       /** Why the servers rejected a change to users or roles. Set only with the status `ErrUsers`. */
       readonly reason?: string;
+      /** Only with the status `ErrResultGone`: the beginning of the lost payload (kv/branches.ts). May be empty. */
+      readonly branches?: Bytes;
     } & Pick<AnswerHead, "ageMs" | "revision">)
   | Failure;
 
@@ -61,6 +63,7 @@ export function replyOf<Payload>(
       const { ageMs, revision } = head;
       if (status === "ErrUsers")
         return { kind: "answer", status, revision, reason: printable(fromUtf8(reader.rest())) };
+      if (status === "ErrResultGone") return { kind: "answer", status, revision, branches: reader.rest() };
       return status === "OK"
         ? { kind: "answer", status, payload: by.read(reader, head), ageMs }
         : { kind: "answer", status, ageMs, revision };

@@ -9,7 +9,7 @@ import { defaultLockTtlMs } from "../client-limits.ts";
 import { KVError } from "../kv-error.ts";
 import type { OwnLease, OwnLeases } from "../lease/own-leases.ts";
 import { changeOf } from "../writes/change.ts";
-import { putOf, transactionOf } from "../writes/compound-writes.ts";
+import { transactionOf } from "../writes/compound-writes.ts";
 import { Lock } from "./lock.ts";
 import { isTemporary, type LockQueue } from "./lock-queue.ts";
 import { release } from "./release.ts";
@@ -117,7 +117,6 @@ export class Acquisition {
     } as const;
     const { result, ...own } = await this.#leases.begin({ ...options, ttlMs }, async (lease, rest) => {
       const key = this.#spareKeys.take(this.#queue.name) ?? this.#queue.keyOf(lease);
-      const join = [{ type: "grant", lease, ttlMs } as const, putOf(key, value, { lease })];
       // `isAlone` becomes true if no other client held the lock or waited for it. After a retry, the servers may no longer
       // have the transaction's result, and `isAlone` stays false. That is safe: the client then reads the lock's queue to
       // see whether it is first.
@@ -126,8 +125,12 @@ export class Acquisition {
         isAlone = payload.u8() === 1;
         return revision;
       };
-      const change = changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }, true);
-      const fence = await this.#core.send(this.#name, change, read, rest);
+      const fence = await this.#core.withNewest((isNewest) => {
+        const put = { type: "put", key, value, returnsPrevious: false, lease, isPinned: isNewest } as const;
+        const join = [{ type: "grant", lease, ttlMs } as const, put];
+        const change = changeOf({ ...transactionOf([isEmpty], join), ifFalse: join }, true);
+        return this.#core.send(this.#name, change, read, rest);
+      });
       return { key, fence, isAlone };
     });
     let isSpare = false;

@@ -27,7 +27,10 @@ const failure = [grant, grant];
 export function withLockCondition(send: SendChange): SendChange {
   const sendWhileHeld: SendChange = async (name, change, read, options) => {
     assert(change.type === "transaction", "only a transaction has the condition of a lock");
-    const guarded = changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults);
+    const guarded = {
+      ...changeOf(ifHeld(options.whileHeld!, change.transaction), change.ignoresResults),
+      isGuard: true,
+    };
     const readInner = (payload: ByteReader, head: AnswerHead) => {
       // The caller's transaction ran inside an outer transaction that checks the lock. So the result begins with two extra
       // bytes: the outcome of that check, and the status of the inner transaction. Skip them, because `read` does not expect

@@ -19,6 +19,8 @@ export type Change =
       readonly bytes: number;
       /** True when the caller needs only the revision, and not the results of the operations. */
       readonly ignoresResults?: boolean;
+      /** True when the caller's transaction is the first operation of this one, which checks a lock. */
+      readonly isGuard?: boolean;
     }
   | { readonly type: "users"; readonly change: UserChange }
   /** Removes the history before `revision`. 0 stands for the present revision. */

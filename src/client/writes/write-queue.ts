@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../../env/clock.ts";
-import type { ByteWriter } from "../../lib/codec.ts";
+import type { Bytes } from "../../lib/bytes.ts";
+import { ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { LinkedList } from "../../lib/linked-list.ts";
 import type { ClientEnd } from "../../rpc/client-end.ts";
 import { encodeRequestHead, mayForward } from "../../rpc/request.ts";
@@ -12,7 +13,7 @@ import {
   sessionIdleMsMax,
 } from "../client-limits.ts";
 import { DeadlineTimer } from "../deadline-timer.ts";
-import { failureOf, KVError } from "../kv-error.ts";
+import { failureOf, KVError, resultGone } from "../kv-error.ts";
 import type { Failure, Reply } from "../leader/call-reply.ts";
 import type { LeaderSearch } from "../leader/leader-search.ts";
 import { encodeChange, sizeOf } from "./change.ts";
@@ -429,14 +430,29 @@ function mayBeApplied({ openAttempts, session }: Write): boolean {
 }
 
 /** Resolves or rejects the promise of a write, according to the status in the server's answer. */
-function answer({ name, change, resolve, reject }: Write, reply: Reply<unknown> & { kind: "answer" }): void {
+function answer(write: Write, reply: Reply<unknown> & { kind: "answer" }): void {
+  const { name, change, resolve, reject } = write;
   if (reply.status === "OK") resolve(reply.payload);
   else if (reply.status === "ErrNoKey" && change.type === "delete") resolve(false);
-  // `ErrResultGone` means that an earlier attempt applied the write, but the servers no longer have its results. Treat this
-  // as a success if the caller needs only the revision.
-  else if (reply.status === "ErrResultGone" && change.type === "transaction" && change.ignoresResults)
-    resolve(reply.revision);
+  else if (reply.status === "ErrResultGone") answerWithoutResult(write, reply.revision, reply.branches!);
   else reject(failureOf(name, reply.status, reply.reason));
+}
+
+/** An earlier attempt has applied the write. The call succeeds if it needs no more than the revision and the branches. */
+function answerWithoutResult(
+  { name, change, read, resolve, reject }: Write,
+  revision: number,
+  branches: Bytes,
+): void {
+  if (change.type !== "transaction") return reject(resultGone(name, revision, undefined));
+  try {
+    resolve(read(new ByteReader(branches), { term: 0, revision }));
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error;
+    if (change.ignoresResults === true) return resolve(revision);
+    const branch = branches[change.isGuard === true ? 2 : 0];
+    reject(resultGone(name, revision, branch === undefined ? undefined : branch === 1));
+  }
 }
 
 /** Rejects a write. The error says whether the write was certainly not applied, or its outcome is unknown. */

@@ -80,7 +80,13 @@ export class SqliteBackupWriter {
   readonly #partPath: string;
   #database: Database | undefined;
   #insert: Statement | undefined;
-  #laterInserts: { readonly lifetime: Statement; readonly other: Statement } | undefined;
+  #laterInserts:
+    | {
+        readonly lifetime: Statement;
+        readonly other: Statement;
+        readonly expires: Statement<{ expires: number | null }>;
+      }
+    | undefined;
   /**
    * The file descriptor used to sync the backup. It is opened before SQLite's first write, because a sync may not report
    * write errors that happened before its descriptor was opened.
@@ -127,7 +133,16 @@ export class SqliteBackupWriter {
     });
   }
 
-  /** Returns the INSERT statements for the optional tables `lifetimes` and `state`. The first call creates both tables. */
+  /** Returns the expiry time of a key that was added, if it has one. */
+  expiresOf(key: Bytes): number | undefined {
+    let expires: number | undefined;
+    this.#attempt(() => {
+      expires = this.#laterInserts?.expires.get(key)?.expires ?? undefined;
+    });
+    return expires;
+  }
+
+  /** Returns the statements for the optional tables `lifetimes` and `state`. The first call creates both tables. */
   #later() {
     if (this.#laterInserts !== undefined) return this.#laterInserts;
     const database = this.#database!;
@@ -135,6 +150,7 @@ export class SqliteBackupWriter {
     this.#laterInserts = {
       lifetime: database.prepare("INSERT INTO lifetimes VALUES (?, ?, ?)"),
       other: database.prepare("INSERT INTO state VALUES (?, ?)"),
+      expires: database.prepare("SELECT expires FROM lifetimes WHERE key = ?"),
     };
     return this.#laterInserts;
   }

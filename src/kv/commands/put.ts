@@ -30,11 +30,12 @@ export function checkPut(reader: ByteReader): void {
   reader.skip();
 }
 
-/** Sets the value of a key. Also detaches the key from its lease and removes its time to live, if it had either. */
+/** Sets the value of a key, and removes its time to live. The key leaves its lease, unless it is pinned to it. */
 export function executePut(state: State, command: PutCommand): Result {
   const { key, value } = command;
-  state.store.put(userKey(key), value, ++state.revision);
-  state.leases.detach(key, state.revision);
+  const lease = state.leases.pinnedLeaseOf(key);
+  state.store.put(userKey(key), value, ++state.revision, lease === undefined ? undefined : { lease });
+  if (lease === undefined) state.leases.detach(key, state.revision);
   if (state.level >= historyLevel) state.events.put(state.revision, key, value.length);
   return plainResult("OK", state.revision);
 }

@@ -3,7 +3,7 @@
  *
  *     renew   := count varint, renewal*
  *     renewal := principal varint, ids bytes       a user's id, and lease ids of 8 bytes each
- *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease does not exist,
+ *     payload := (ttlMs varint)*                   one for each lease id, in order; 0 if the lease has ended,
  *                                                  or has a key that the user may not write
  *
  * A client sends a single `renewal`, with `principal` 0. The leader replaces the 0 with the id of the logged-in user, if
@@ -12,10 +12,12 @@
  *
  * Example, the renewal of one lease: 01 00 08 0123456789ABCDEF.
  */
+
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import type { Execution } from "../execution.ts";
+import { Overdue } from "../expiry/overdue.ts";
 import { leaseIdBytes } from "../lease/lease-rows.ts";
 import type { Result } from "../result.ts";
 import type { State } from "../state.ts";
@@ -86,6 +88,7 @@ export class RenewExecution implements Execution {
   finish(): Result {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
+    const overdue = Overdue.at(this.#state, clockMs);
     for (const { principal, ids } of this.#renewals) {
       // `rightsOf` needs the user's password version (`userGeneration`), and rejects an old one. The command does not carry
       // that version, so pass the user's current one. This is safe: the leader checked the login when the request arrived.
@@ -96,7 +99,9 @@ export class RenewExecution implements Execution {
       for (const reader = new ByteReader(ids); reader.remaining > 0; this.finishSteps++) {
         const lease = reader.id();
         const mayRenew = !users.meta.isEnabled || isPermitted({ type: "renew-lease", lease }, rights);
-        payload.varint(mayRenew ? leases.renew(lease, clockMs, revision) : 0);
+        payload.varint(
+          mayRenew && overdue?.hasLease(lease) !== true ? leases.renew(lease, clockMs, revision) : 0,
+        );
         if (!mayRenew) usersListener?.denied("renew-lease", principal);
       }
     }

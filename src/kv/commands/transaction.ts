@@ -4,13 +4,15 @@ import type { Bytes } from "../../lib/bytes.ts";
 import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
 import { type Execution, type OnChange, stepBytes } from "../execution.ts";
-import { historyLevel } from "../level.ts";
+import { Overdue } from "../expiry/overdue.ts";
+import { historyLevel, wideLevel } from "../level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";
+import { leasesMax, readerLeasesMax } from "../state-limits.ts";
 import type { Change } from "../transaction/change-buffer.ts";
 import { decodeTransaction, encodeTransaction, type Transaction } from "../transaction/transaction.ts";
-import { TransactionSteps } from "../transaction/transaction-steps.ts";
+import { type Circumstances, TransactionSteps } from "../transaction/transaction-steps.ts";
 
 export class TransactionCommand extends CommandHead {
   readonly type = "transaction";
@@ -29,20 +31,44 @@ export function encodeTransactionCommand(writer: ByteWriter, command: Transactio
 /** A transaction that is being applied. */
 export class TransactionExecution implements Execution {
   readonly #state: State;
-  readonly #steps: TransactionSteps;
-  readonly #run: Generator<undefined, Status, undefined>;
+  readonly #transaction: Transaction;
+  #circumstances: Circumstances;
+  #steps: TransactionSteps;
+  #run: Generator<undefined, Status, undefined>;
   #status: Status | undefined;
 
-  constructor(state: State, { transaction, timeMs }: TransactionCommand) {
+  constructor(state: State, command: TransactionCommand) {
+    const { transaction, timeMs } = command;
     this.#state = state;
-    this.#steps = new TransactionSteps(state, wallMsAt(state, timeMs));
+    this.#transaction = transaction;
+    const isReader =
+      state.level >= wideLevel && state.users.meta.isEnabled && !state.users.rightsOf(command).mayWriteAny;
+    this.#circumstances = {
+      wallMs: wallMsAt(state, timeMs),
+      revision: state.revision + 1,
+      leasesMax: isReader ? readerLeasesMax : leasesMax,
+      overdue: Overdue.at(state, timeMs),
+    };
+    this.#steps = new TransactionSteps(state, this.#circumstances);
     this.#run = this.#steps.run(transaction);
   }
 
   step(): boolean {
     const { done, value } = this.#run.next();
-    if (done === true) this.#status = value;
-    return done === true;
+    const { overdue, revision } = this.#circumstances;
+    if (overdue?.isOverBudget === true) {
+      this.abandon();
+      this.#status = "ErrBusy";
+      return true;
+    }
+    if (done !== true) return false;
+    this.#status = value;
+    if (overdue?.endsKeys !== true || revision > this.#state.revision + 1) return true;
+    // The overdue keys take the next revision. The results may name the transaction's own revision, so it runs once more.
+    this.#circumstances = { ...this.#circumstances, revision: revision + 1 };
+    this.#steps = new TransactionSteps(this.#state, this.#circumstances);
+    this.#run = this.#steps.run(this.#transaction);
+    return false;
   }
 
   get readBytes(): number {
@@ -56,6 +82,7 @@ export class TransactionExecution implements Execution {
   finish(changed: OnChange): Result {
     const state = this.#state;
     const status = this.#status!;
+    this.#circumstances.overdue?.end(changed);
     if (status !== "OK") return plainResult(status, state.revision);
     const changes = this.#steps.buffer.write(changed);
     if (changes.length > 0) state.revision++;
@@ -84,9 +111,9 @@ function noteLifetimes(
   changes: readonly Change[],
 ): void {
   for (const { userKey, lifetime } of changes) {
-    const { lease, expires } = lifetime;
+    const { lease, expires, isPinned } = lifetime;
     if (lease === undefined) leases.detach(userKey, revision);
-    else leases.attach(userKey, lease, revision);
+    else leases.attach(userKey, lease, revision, isPinned);
     if (expires !== undefined) expiries.add(userKey, expires, expires - (clockMs + wallOffsetMs), revision);
   }
 }

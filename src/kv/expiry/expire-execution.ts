@@ -1,7 +1,6 @@
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { ExpireCommand } from "../commands/expire.ts";
 import { type Execution, type OnChange, stepBytes } from "../execution.ts";
-import { endless } from "../key-record.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
@@ -9,6 +8,7 @@ import { type State, wallMsAt } from "../state.ts";
 import { expireBytesMax } from "../state-limits.ts";
 import type { StoreIterator } from "../store.ts";
 import { keyOfRow, rowCovers, timeOfRow } from "./expiry-index.ts";
+import { deleteExpired, endLease } from "./overdue.ts";
 
 /**
  * Applies the command `expire`. Each `step` reads one row of the expiry index to find expired keys. `finish` then deletes
@@ -68,21 +68,14 @@ export class ExpireExecution implements Execution {
 
   finish(changed: OnChange): Result {
     const state = this.#state;
-    const { store, expiries } = state;
-    for (const row of this.#rows) store.delete(row, state.revision);
+    const { expiries } = state;
+    for (const row of this.#rows) expiries.remove(row, state.revision);
     expiries.walkFrom = this.#nextRow;
     for (const { key, expires } of this.#early) expiries.add(key, expires, 0, state.revision);
     const keys = [...this.#expired.values()];
     for (const key of keys) state.leases.detach(key, state.revision);
     this.#endLeases(keys);
-    if (keys.length > 0) state.revision++;
-    for (const key of keys) {
-      const stored = userKey(key);
-      store.delete(stored, state.revision);
-      changed(stored, undefined, endless);
-    }
-    for (let at = 0; at < keys.length; at++)
-      state.events.add(state.revision, "expired", keys[at]!, 0, at === keys.length - 1);
+    deleteExpired(state, keys, changed);
     const hasMore = expiries.firstMs <= this.#upToMs || this.#isLeaseDue(state.clockMs);
     return { status: "OK", revision: state.revision, payload: Uint8Array.of(Number(hasMore)) };
   }
@@ -109,17 +102,13 @@ export class ExpireExecution implements Execution {
 
   /** Removes expired leases, earliest first, up to the command's work limit. Appends all their keys to `keys`. */
   #endLeases(keys: Bytes[]): void {
-    const { leases, clockMs, revision } = this.#state;
+    const { leases, clockMs } = this.#state;
     let [count, bytes] = [this.#rows.length, 0];
     while (count < this.#count && bytes < expireBytesMax && this.#isLeaseDue(clockMs)) {
       const { id, keyCount, keyBytes } = leases.first!;
       count += Math.max(1, keyCount);
       bytes += keyBytes;
-      for (const key of leases.keysOf(id)) {
-        leases.detach(key, revision);
-        keys.push(key);
-      }
-      leases.remove(id, revision);
+      endLease(this.#state, id, keys);
     }
     this.finishSteps = count + bytes / stepBytes;
   }

@@ -6,12 +6,14 @@
  * The key expires at the wall time `timeMs`, or less than `2 ** spanBits` ms later.
  * Example: 74 000000000000012C 61 -> 04 says that "a" expires at 300 to 315 ms.
  *
- * A row may be outdated, because later puts and deletes leave it in place. The key's own record has the true expiry time.
+ * A row may be outdated, because later puts and deletes leave it in place until the command `sweep` removes it. The key's own
+ * record has the true expiry time.
  */
 import { hashKey } from "../../leveldb/key-hash.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
-import { expiryPrefix } from "../keys.ts";
+import { expiryPrefix, userKey } from "../keys.ts";
+import { expireBytesMax, sweptRowsMax } from "../state-limits.ts";
 import type { Store } from "../store.ts";
 
 const keyOffset = 9;
@@ -25,6 +27,8 @@ const spansPerTtl = 16;
 export const expiryIndexStart: Bytes = expiryRowKey(0, emptyBytes);
 
 export class ExpiryIndex {
+  /** How many rows this process has removed. Not replicated. */
+  removedCount = 0;
   readonly #store: Store;
   #walkFrom: Bytes = emptyBytes;
   #firstMs = Number.POSITIVE_INFINITY;
@@ -73,6 +77,49 @@ export class ExpiryIndex {
     this.#store.put(row, Uint8Array.of(spanBits), revision);
     if (this.isEmpty || compareBytes(row, this.#walkFrom) < 0) this.walkFrom = row;
   }
+
+  remove(row: Bytes, revision: number): void {
+    this.#store.delete(row, revision);
+    this.removedCount++;
+  }
+
+  /** Whether the index has this row, although its key does not expire in the time that the row covers. */
+  isOutdated(row: Bytes): boolean {
+    const value = this.#store.get(row);
+    return (
+      value !== undefined && !rowCovers(row, value, this.#store.getExpiry(userKey(keyOfRow(row))).expires)
+    );
+  }
+
+  /** Looks at the rows from `from` on, as long as `mayGoOn` allows. Changes nothing. */
+  findOutdated(from: Bytes, mayGoOn: () => boolean): OutdatedRows {
+    const found: OutdatedRows = { rows: [], keptCount: 0, next: undefined };
+    const iterator = this.#store.newIterator({ showsDeletions: true });
+    let bytes = 0;
+    try {
+      for (iterator.seek(from); iterator.valid() && iterator.key()[0] === expiryPrefix; iterator.next()) {
+        const row = iterator.key().slice();
+        if (found.rows.length === sweptRowsMax || bytes >= expireBytesMax || !mayGoOn())
+          return { ...found, next: row };
+        if (iterator.isDeleted()) continue;
+        const { expires, valueBytes } = this.#store.getExpiry(userKey(keyOfRow(row)));
+        bytes += row.length + valueBytes;
+        if (rowCovers(row, iterator.value(), expires)) found.keptCount++;
+        else found.rows.push(row);
+      }
+      return found;
+    } finally {
+      iterator.close();
+    }
+  }
+}
+
+export interface OutdatedRows {
+  readonly rows: Bytes[];
+  /** How many rows were looked at and are still needed. */
+  keptCount: number;
+  /** The first row that was not looked at; undefined at the end of the index. */
+  readonly next: Bytes | undefined;
 }
 
 /** Extracts the wall time, in ms, from a key of the expiry index. Throws DecodeError. */
@@ -93,7 +140,8 @@ export function keyOfRow(row: Bytes): Bytes {
  * Whether the time `expires` lies in the time interval that a row of the expiry index covers. `row` is the row's key, and
  * contains the start of the interval. `value` is the row's value: the interval is `2 ** value[0]` ms long.
  */
-export function rowCovers(row: Bytes, value: Bytes, expires: number): boolean {
+export function rowCovers(row: Bytes, value: Bytes, expires: number | undefined): boolean {
+  if (expires === undefined) return false;
   const afterMs = expires - timeOfRow(row);
   return afterMs >= 0 && afterMs < 2 ** value[0]!;
 }

@@ -2,7 +2,7 @@
  * The rows of leases in the store.
  *
  *     "l", id        ->  ttlMs varint, deadlineMs varint      a lease
- *     "a", id, key   ->  nothing                              a key that is attached to the lease
+ *     "a", id, key   ->  nothing | 1                          a key that is attached to the lease; 1: it is pinned
  *
  * An id has 8 bytes, and at least one of them is not 0. `deadlineMs` is a time on the cluster's lease clock, which stops
  * while no leader can commit. Example, a lease of 100 ms that ends at time 300: 6C 0000000000000001 -> 64 AC 02.
@@ -13,6 +13,7 @@ import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { ttlMsMax, ttlMsMin } from "../state-limits.ts";
 
 export const leaseIdBytes = 8;
+export const pinnedMark: Bytes = Uint8Array.of(1);
 /** The placeholder id for "no lease", used when a transaction compares the lease of a key. */
 export const noLease = "0000000000000000";
 

@@ -15,6 +15,7 @@ import {
   type LeaseTimes,
   leaseIdIn,
   leaseRowKey,
+  pinnedMark,
 } from "./lease-rows.ts";
 
 export interface Lease extends LeaseTimes {
@@ -60,6 +61,7 @@ export class LeaseTable {
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
+  readonly #pinned = new Set<string>();
   /** A Bloom filter of the keys that have a lease. It lets most puts skip the slower lookup in `#byKey`. */
   #filter = new KeyFilter();
   #deadlines = new DeadlineHeap<HeldLease>();
@@ -112,19 +114,33 @@ export class LeaseTable {
     return outside === 0;
   }
 
-  /** Rebuilds the table from the store. Throws DecodeError if the stored leases are damaged. */
-  load(): void {
+  /** Returns the lease to which `key` is pinned, if there is one (../transaction/put-operation.ts). */
+  pinnedLeaseOf(key: Bytes): string | undefined {
+    if (this.#pinned.size === 0 || !this.#filter.mayHave(key)) return undefined;
+    const name = nameOf(key);
+    return this.#pinned.has(name) ? this.#byKey.get(name)!.id : undefined;
+  }
+
+  /**
+   * Rebuilds the table from the store, and yields after each row. The table is incomplete until the generator ends. Throws
+   * DecodeError if the stored leases are damaged.
+   */
+  *load(): Generator<undefined, void, undefined> {
     this.#byId.clear();
     this.#byKey.clear();
+    this.#pinned.clear();
     this.#filter = new KeyFilter();
     this.#deadlines = new DeadlineHeap();
     this.#attachedBytes = 0;
-    for (const row of rowsOf(this.#store, leasePrefix))
+    for (const row of rowsOf(this.#store, leasePrefix)) {
       this.#add(leaseIdIn(row.key()), decodeLeaseTimes(row.value()));
+      yield;
+    }
     for (const row of rowsOf(this.#store, attachedPrefix)) {
       const lease = this.#byId.get(leaseIdIn(row.key()));
       if (lease === undefined) throw new DecodeError("a key belongs to a lease that does not exist");
-      this.#link(lease, attachedKeyIn(row.key()));
+      this.#link(lease, attachedKeyIn(row.key()), row.value().length > 0);
+      yield;
     }
   }
 
@@ -162,11 +178,11 @@ export class LeaseTable {
    * Attaches `key` to the lease `id`, which must exist. If the key has another lease, detaches the key from that lease
    * first.
    */
-  attach(key: Bytes, id: string, revision: number): void {
-    if (this.leaseOf(key) === id) return;
+  attach(key: Bytes, id: string, revision: number, isPinned = false): void {
+    if (this.leaseOf(key) === id && isPinned === (this.pinnedLeaseOf(key) !== undefined)) return;
     this.detach(key, revision);
-    this.#link(this.#byId.get(id)!, key);
-    this.#store.put(attachedRowKey(id, key), emptyBytes, revision);
+    this.#link(this.#byId.get(id)!, key, isPinned);
+    this.#store.put(attachedRowKey(id, key), isPinned ? pinnedMark : emptyBytes, revision);
   }
 
   /**
@@ -179,6 +195,7 @@ export class LeaseTable {
     const lease = this.#byKey.get(name);
     if (lease === undefined) return;
     this.#byKey.delete(name);
+    this.#pinned.delete(name);
     this.#filter.count(key, -1);
     lease.keys!.delete(name);
     countOutside(lease, key, -1);
@@ -194,9 +211,10 @@ export class LeaseTable {
     return lease;
   }
 
-  #link(lease: HeldLease, key: Bytes): void {
+  #link(lease: HeldLease, key: Bytes, isPinned: boolean): void {
     const name = nameOf(key);
     this.#byKey.set(name, lease);
+    if (isPinned) this.#pinned.add(name);
     this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);

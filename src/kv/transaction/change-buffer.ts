@@ -6,6 +6,11 @@ import { userKey, userKeysEnd } from "../keys.ts";
 import type { Store } from "../store.ts";
 import { type DeletedParts, StoredKeys } from "./stored-keys.ts";
 
+/** A key's lease and expiry, and whether the key is pinned to the lease. */
+export interface HeldLifetime extends Lifetime {
+  readonly isPinned?: boolean;
+}
+
 /** The latest pending put or deletion of one key in a running transaction. */
 export interface Change {
   /** The key as the store holds it: the client's key with the prefix that marks clients' data. */
@@ -14,7 +19,7 @@ export interface Change {
   readonly userKey: Bytes;
   /** Undefined when the key is deleted. */
   readonly value: Bytes | undefined;
-  readonly lifetime: Lifetime;
+  readonly lifetime: HeldLifetime;
   /**
    * True if the transaction deleted the key and then put it again. The key then counts as new: its creation revision
    * (`created`) and its version count (`count`) are reset.
@@ -45,6 +50,7 @@ export class ChangeBuffer {
   readonly #revision: number;
   readonly #deletedParts: DeletedParts;
   readonly #passedDeletion: () => void;
+  readonly #isOverdue: (key: Bytes) => boolean;
   /** The changes so far, in the order of their keys. */
   readonly #changes: Change[] = [];
   readonly #undo: Undo[] = [];
@@ -55,9 +61,16 @@ export class ChangeBuffer {
    * `deletedParts` lets scans skip key ranges that hold only tombstones. All buffers of one transaction may share it.
    *
    * `passedDeletion` is called each time a scan skips a key that this buffer has deleted, so that the transaction can count
-   * that work.
+   * that work. A stored key for which `isOverdue` is true counts as missing.
    */
-  constructor(store: Store, revision: number, deletedParts: DeletedParts, passedDeletion: () => void) {
+  constructor(
+    store: Store,
+    revision: number,
+    deletedParts: DeletedParts,
+    passedDeletion: () => void,
+    isOverdue: (key: Bytes) => boolean,
+  ) {
+    this.#isOverdue = isOverdue;
     this.#store = store;
     this.#revision = revision;
     this.#deletedParts = deletedParts;
@@ -70,17 +83,15 @@ export class ChangeBuffer {
   }
 
   get(key: Bytes): Bytes | undefined {
-    const stored = userKey(key);
-    const change = this.#find(stored);
-    return change === undefined ? this.#read(stored) : change.value;
+    const change = this.#find(userKey(key));
+    return change === undefined ? this.#read(key) : change.value;
   }
 
   getRecord(key: Bytes): KeyRecord | undefined {
-    const stored = userKey(key);
-    const change = this.#find(stored);
-    if (change === undefined) return this.#readRecord(stored);
+    const change = this.#find(userKey(key));
+    if (change === undefined) return this.#readRecord(key);
     if (change.value === undefined) return undefined;
-    const older = change.isNewLife ? undefined : this.#readRecord(stored);
+    const older = change.isNewLife ? undefined : this.#readRecord(key);
     return {
       value: change.value,
       created: older?.created ?? this.#revision,
@@ -91,12 +102,12 @@ export class ChangeBuffer {
   }
 
   /** Returns the lease and expiry that the transaction has given to a key; undefined when it has not changed the key. */
-  changedLifetime(key: Bytes): Lifetime | undefined {
+  changedLifetime(key: Bytes): HeldLifetime | undefined {
     return this.#find(userKey(key))?.lifetime;
   }
 
   /** Sets the value of a key. The bytes of `value` must not change until `write` was called. */
-  put(key: Bytes, value: Bytes, lifetime: Lifetime): void {
+  put(key: Bytes, value: Bytes, lifetime: HeldLifetime): void {
     const stored = userKey(key);
     const before = this.#find(stored);
     const isNewLife = before !== undefined && (before.value === undefined || before.isNewLife);
@@ -112,7 +123,7 @@ export class ChangeBuffer {
     const before = this.#find(stored);
     // Find out whether the key existed before this transaction. The caller guarantees that it exists now. So if the
     // transaction has not changed it yet (`before` is undefined), it must be in the store, and no lookup is needed.
-    const isStored = before === undefined || (before.isStored ?? this.#read(stored) !== undefined);
+    const isStored = before === undefined || (before.isStored ?? this.#read(key) !== undefined);
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
       before,
@@ -150,7 +161,10 @@ export class ChangeBuffer {
         const order = compareBytes(stored, changed);
         const key = order <= 0 ? stored : changed;
         if (compareBytes(key, end) >= 0) return;
-        const isLive = order < 0 ? !inStore.isDeleted : this.#changes[at]!.value !== undefined;
+        const isLive =
+          order < 0
+            ? !inStore.isDeleted && !this.#isOverdue(key.subarray(1))
+            : this.#changes[at]!.value !== undefined;
         if (order >= 0 && !isLive) this.#passedDeletion();
         if (order <= 0) inStore.next();
         yield isLive ? key.subarray(1) : undefined;
@@ -182,14 +196,14 @@ export class ChangeBuffer {
     return written.sort((one, other) => one.order - other.order);
   }
 
-  #read(stored: Bytes): Bytes | undefined {
-    const value = this.#store.get(stored);
+  #read(key: Bytes): Bytes | undefined {
+    const value = this.#isOverdue(key) ? undefined : this.#store.get(userKey(key));
     if (value !== undefined) this.#readBytes += value.length;
     return value;
   }
 
-  #readRecord(stored: Bytes): KeyRecord | undefined {
-    const record = this.#store.getRecord(stored);
+  #readRecord(key: Bytes): KeyRecord | undefined {
+    const record = this.#isOverdue(key) ? undefined : this.#store.getRecord(userKey(key));
     if (record !== undefined) this.#readBytes += record.value.length;
     return record;
   }

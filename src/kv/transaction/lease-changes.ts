@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { attachedBytesOf, type LeaseTable } from "../lease/lease-table.ts";
 import type { Status } from "../result-status.ts";
-import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax, leasesMax } from "../state-limits.ts";
+import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax } from "../state-limits.ts";
 
 /** The state of a lease, including the pending changes of the running transaction. */
 interface ChangedLease {
@@ -27,20 +27,20 @@ const missing: ChangedLease = { exists: false, grantedMs: 0, keyCount: 0, keyByt
  */
 export class LeaseChanges {
   readonly #table: LeaseTable;
+  readonly #leasesMax: number;
+  readonly #isOverdue: (id: string) => boolean;
   readonly #changed = new Map<string, ChangedLease>();
   readonly #undo: { readonly id: string; readonly before: ChangedLease }[] = [];
   #leaseCount: number;
   #attachedBytes: number;
 
-  constructor(table: LeaseTable) {
+  /** `leasesMax` limits the grants. A stored lease for which `isOverdue` is true counts as missing. */
+  constructor(table: LeaseTable, leasesMax: number, isOverdue: (id: string) => boolean) {
+    this.#leasesMax = leasesMax;
+    this.#isOverdue = isOverdue;
     this.#table = table;
     this.#leaseCount = table.size;
     this.#attachedBytes = table.attachedBytes;
-  }
-
-  /** Whether any lease has a key. */
-  get hasKeys(): boolean {
-    return this.#attachedBytes > 0;
   }
 
   has(id: string): boolean {
@@ -49,7 +49,7 @@ export class LeaseChanges {
 
   grant(id: string, ttlMs: number): Status {
     if (this.has(id)) return "ErrLeaseExists";
-    if (this.#leaseCount >= leasesMax) return "ErrLeaseLimit";
+    if (this.#leaseCount >= this.#leasesMax) return "ErrLeaseLimit";
     this.#change(id, { ...missing, exists: true, grantedMs: ttlMs });
     return "OK";
   }
@@ -115,7 +115,7 @@ export class LeaseChanges {
     const changed = this.#changed.get(id);
     if (changed !== undefined) return changed;
     const lease = this.#table.get(id);
-    if (lease === undefined) return missing;
+    if (lease === undefined || this.#isOverdue(id)) return missing;
     return { ...missing, exists: true, keyCount: lease.keyCount, keyBytes: lease.keyBytes };
   }
 

@@ -9,14 +9,17 @@
  *     2: keep the current value (`value` is omitted)
  *     4: `lease` is present      8: keep the current lease
  *     16: `ttlMs` is present     32: `atMs` is present      48: keep the current expiry
+ *     64: pin the key to its lease; only together with 4
  *
  * A put that keeps the value is a **touch**: it changes only the lease or the expiry, and the key gets a new revision.
  * Example, "a" keeps its value and its lease, and expires in 300 ms: 1A 01 61 AC 02.
  */
+
 import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkTime } from "../command-head.ts";
 import { decodeTtl } from "../lease/lease-rows.ts";
+import { historyLevel, leaseLevel, wideLevel } from "../level.ts";
 
 /**
  * When a key expires:
@@ -40,6 +43,11 @@ export interface PutOperation {
    * the key from its lease. Attaching may fail with ErrNoLease or ErrLeaseLimit.
    */
   readonly lease?: string | undefined;
+  /**
+   * Pins the key to `lease`: until the key is deleted, a put that names no lease leaves it attached. Locks pin their keys, so
+   * that no put can make a lock outlive its holder.
+   */
+  readonly isPinned?: boolean | undefined;
   /** When the key expires. If omitted, the put removes the key's time to live. */
   readonly expiry?: Expiry | undefined;
 }
@@ -48,10 +56,12 @@ const returnsPreviousFlag = 1;
 const keepsValueFlag = 2;
 const [leaseFlag, keepsLeaseFlag, leaseFlags] = [4, 8, 12];
 const [ttlFlag, atFlag, expiryFlags] = [16, 32, 48];
-const knownFlags = 63;
+const pinnedFlag = 64;
+const knownFlags = 127;
 
-export function hasLifetime({ lease, expiry }: PutOperation): boolean {
-  return lease !== undefined || expiry !== undefined;
+export function levelOfPut({ lease, expiry, isPinned }: PutOperation): number {
+  if (isPinned === true) return wideLevel;
+  return lease !== undefined || expiry !== undefined ? leaseLevel : historyLevel;
 }
 
 export function encodePutOperation(writer: ByteWriter, put: PutOperation): void {
@@ -60,7 +70,7 @@ export function encodePutOperation(writer: ByteWriter, put: PutOperation): void 
   if (lease !== undefined) flags |= lease === "keep" ? keepsLeaseFlag : leaseFlag;
   if (expiry === "keep") flags |= expiryFlags;
   else if (expiry !== undefined) flags |= "ttlMs" in expiry ? ttlFlag : atFlag;
-  writer.u8(flags);
+  writer.u8(put.isPinned === true ? flags | pinnedFlag : flags);
   writer.bytes(put.key);
   if (value !== undefined) writer.bytes(value);
   if (lease !== undefined && lease !== "keep") writer.id(lease);
@@ -70,7 +80,7 @@ export function encodePutOperation(writer: ByteWriter, put: PutOperation): void 
 /** Decodes the output of `encodePutOperation`. Throws DecodeError. */
 export function decodePutOperation(reader: ByteReader): PutOperation {
   const flags = decodeFlags(reader);
-  return {
+  const put: PutOperation = {
     type: "put",
     returnsPrevious: (flags & returnsPreviousFlag) !== 0,
     key: reader.bytes(),
@@ -78,21 +88,24 @@ export function decodePutOperation(reader: ByteReader): PutOperation {
     lease: decodeLease(reader, flags),
     expiry: decodeExpiry(reader, flags),
   };
+  return (flags & pinnedFlag) === 0 ? put : { ...put, isPinned: true };
 }
 
-/** Validates an encoded put, and returns whether it has a lease or expiry option. Throws like `decodePutOperation`. */
-export function checkPutOperation(reader: ByteReader): boolean {
+/** Validates an encoded put, and returns the feature level that it needs. Throws like `decodePutOperation`. */
+export function checkPutOperation(reader: ByteReader): number {
   const flags = decodeFlags(reader);
   reader.skip();
   if ((flags & keepsValueFlag) === 0) reader.skip();
   decodeLease(reader, flags);
   decodeExpiry(reader, flags);
-  return (flags & (leaseFlags | expiryFlags)) !== 0;
+  if ((flags & pinnedFlag) !== 0) return wideLevel;
+  return (flags & (leaseFlags | expiryFlags)) === 0 ? historyLevel : leaseLevel;
 }
 
 function decodeFlags(reader: ByteReader): number {
   const flags = reader.u8();
-  if (flags <= knownFlags && (flags & leaseFlags) !== leaseFlags) return flags;
+  const pinsToNothing = (flags & (pinnedFlag | leaseFlag)) === pinnedFlag;
+  if (flags <= knownFlags && (flags & leaseFlags) !== leaseFlags && !pinsToNothing) return flags;
   throw new DecodeError(`a put has the unknown flags ${flags}`);
 }
 

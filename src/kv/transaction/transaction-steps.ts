@@ -1,6 +1,7 @@
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import type { Overdue } from "../expiry/overdue.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
 import { type Status, statusNumber } from "../result-status.ts";
 import type { State } from "../state.ts";
@@ -36,6 +37,19 @@ type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
 /** Thrown when a transaction exceeds a limit. Then the whole transaction fails. */
 class TooMuch extends Error {}
 
+/** What a transaction's result depends on, besides the state. */
+export interface Circumstances {
+  /** The wall time of the transaction, in ms since 1970. */
+  readonly wallMs: number;
+  /** The revision that its changes will have. */
+  readonly revision: number;
+  readonly leasesMax: number;
+  /** The transaction does not see what is overdue. The caller ends it before it writes the changes. */
+  readonly overdue: Overdue | undefined;
+}
+
+const never = (): boolean => false;
+
 /**
  * Runs a transaction. The store must not change until the transaction is done. All writes are buffered, so the transaction
  * can be abandoned between any two steps.
@@ -45,6 +59,7 @@ export class TransactionSteps {
   readonly leases: LeaseChanges;
   readonly #state: State;
   readonly #wallMs: number;
+  readonly #isOverdue: (key: Bytes) => boolean;
   /** The encoded results of the operations. transaction-result.ts describes the format. */
   readonly payload = new ByteWriter();
   /** A view of the store without this transaction's changes. All comparisons read it, even those of nested transactions. */
@@ -52,17 +67,17 @@ export class TransactionSteps {
   #visitedKeys = 0;
   #changedBytes = 0;
 
-  /** `wallMs` is the wall time of the transaction, in ms since 1970. */
-  constructor(state: State, wallMs: number) {
+  constructor(state: State, { wallMs, revision, leasesMax, overdue }: Circumstances) {
     const { store } = state;
-    const revision = state.revision + 1;
     this.#state = state;
     this.#wallMs = wallMs;
-    this.leases = new LeaseChanges(state.leases);
+    this.#isOverdue = overdue === undefined ? never : (key) => overdue.hasKey(key);
+    const isLeaseOverdue = overdue === undefined ? never : (id: string) => overdue.hasLease(id);
+    this.leases = new LeaseChanges(state.leases, leasesMax, isLeaseOverdue);
     const deletedParts = new DeletedParts();
     const passedDeletion = () => this.#visit();
-    this.buffer = new ChangeBuffer(store, revision, deletedParts, passedDeletion);
-    this.#before = new ChangeBuffer(store, revision, deletedParts, passedDeletion);
+    this.buffer = new ChangeBuffer(store, revision, deletedParts, passedDeletion, this.#isOverdue);
+    this.#before = new ChangeBuffer(store, revision, deletedParts, passedDeletion, this.#isOverdue);
   }
 
   /** Bytes of keys and values that were put and deleted so far. */
@@ -166,24 +181,35 @@ export class TransactionSteps {
     return "OK";
   }
 
-  #put({ key, value, returnsPrevious, lease, expiry }: PutOperation): Status {
+  #put({ key, value, returnsPrevious, lease, expiry, isPinned }: PutOperation): Status {
     const next = value ?? this.buffer.get(key);
     if (next === undefined) return "ErrNoKey";
     if (returnsPrevious) this.#previous(this.buffer.getRecord(key));
     if (typeof expiry !== "object" || !("atMs" in expiry) || expiry.atMs > this.#wallMs)
-      return this.#set(key, next, lease, expiry);
+      return this.#set(key, next, lease, expiry, isPinned);
     if (lease !== undefined && lease !== "keep" && !this.leases.has(lease)) return "ErrNoLease";
     if (this.buffer.get(key) !== undefined) this.#remove(key);
     return "OK";
   }
 
-  #set(key: Bytes, value: Bytes, wanted: string | undefined, expiry: Expiry | undefined): Status {
+  #set(
+    key: Bytes,
+    value: Bytes,
+    wanted: string | undefined,
+    expiry: Expiry | undefined,
+    pins = false,
+  ): Status {
     const before = this.#leaseOf(key);
-    const lease = wanted === "keep" ? before : wanted;
+    const wasPinned = before !== undefined && this.#isPinned(key);
+    const lease = wanted === "keep" || (wanted === undefined && wasPinned) ? before : wanted;
     const status = this.leases.move(key, before, lease);
     if (status !== "OK") return status;
     this.#change(key, value.length);
-    this.buffer.put(key, value, { lease, expires: this.#expiresOf(key, expiry) });
+    this.buffer.put(key, value, {
+      lease,
+      expires: this.#expiresOf(key, expiry),
+      isPinned: pins || wasPinned,
+    });
     return "OK";
   }
 
@@ -195,9 +221,14 @@ export class TransactionSteps {
   }
 
   #leaseOf(key: Bytes): string | undefined {
-    if (!this.leases.hasKeys) return undefined;
     const changed = this.buffer.changedLifetime(key);
-    return changed === undefined ? this.#state.leases.leaseOf(key) : changed.lease;
+    if (changed !== undefined) return changed.lease;
+    // Every write of a key asks for its lease. So an overdue key ends also before a put that reads nothing.
+    return this.#isOverdue(key) ? undefined : this.#state.leases.leaseOf(key);
+  }
+
+  #isPinned(key: Bytes): boolean {
+    return this.buffer.changedLifetime(key)?.isPinned ?? this.#state.leases.pinnedLeaseOf(key) !== undefined;
   }
 
   /** Returns the wall time at which a key expires after a put, in ms. */

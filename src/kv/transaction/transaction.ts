@@ -16,7 +16,7 @@
  * The number after an operation's name is its type byte. A transaction's `flags` is 1 if it continues after a failed
  * operation, and 0 if the first failure aborts it.
  *
- * Grants, revocations, and puts with a lease or an expiry need feature level 3.
+ * Grants, revocations, and puts with a lease or an expiry need feature level 3. A put that pins its key needs level 5.
  *
  * Example, put "a" = "b" without a comparison: 00 00 01 03 00 01 61 01 62 00.
  */
@@ -26,13 +26,14 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
+import { historyLevel, leaseLevel } from "../level.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
 import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";
 import {
   checkPutOperation,
   decodePutOperation,
   encodePutOperation,
-  hasLifetime,
+  levelOfPut,
   type PutOperation,
 } from "./put-operation.ts";
 
@@ -162,29 +163,32 @@ export function decodeTransaction(reader: ByteReader, size = new Size()): Transa
   return transaction;
 }
 
-/** Whether any operation, in either branch, uses a lease or an expiry. Such a transaction needs feature level 3. */
-export function usesLifetimes({ ifTrue, ifFalse }: Transaction): boolean {
-  return ifTrue.some(usesLifetime) || ifFalse.some(usesLifetime);
+/** Returns the lowest feature level that has all operations of both branches. */
+export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): number {
+  let level = historyLevel;
+  for (const operation of ifTrue) level = Math.max(level, levelOfOperation(operation));
+  for (const operation of ifFalse) level = Math.max(level, levelOfOperation(operation));
+  return level;
 }
 
-function usesLifetime(operation: Operation): boolean {
-  if (operation.type === "transaction") return usesLifetimes(operation.transaction);
-  if (operation.type === "put") return hasLifetime(operation);
-  return operation.type === "grant" || operation.type === "revoke";
+function levelOfOperation(operation: Operation): number {
+  if (operation.type === "transaction") return levelOfTransaction(operation.transaction);
+  if (operation.type === "put") return levelOfPut(operation);
+  return operation.type === "grant" || operation.type === "revoke" ? leaseLevel : historyLevel;
 }
 
 /**
- * Checks an encoded transaction, and returns whether it uses a lease or an expiry. Throws the same errors as
- * `decodeTransaction`, but creates hardly any objects.
+ * Checks an encoded transaction, and returns what `levelOfTransaction` would. Throws the same errors as `decodeTransaction`,
+ * but creates hardly any objects.
  */
-export function checkTransaction(reader: ByteReader, size = new Size()): boolean {
+export function checkTransaction(reader: ByteReader, size = new Size()): number {
   size.enter();
   decodeFlags(reader, 1);
   for (let count = size.take(reader.varint()); count > 0; count--) checkComparison(reader);
   for (let branch = 0; branch < 2; branch++)
     for (let count = size.take(reader.varint()); count > 0; count--) checkOperation(reader, size);
   size.leave();
-  return size.usesLifetimes;
+  return size.level;
 }
 
 /**
@@ -192,8 +196,8 @@ export function checkTransaction(reader: ByteReader, size = new Size()): boolean
  * exceeds its limit. The limits are needed because decoding blocks the event loop.
  */
 class Size {
-  /** Whether `checkTransaction` has found an operation that uses a lease or an expiry. */
-  usesLifetimes = false;
+  /** The feature level that the operations need which `checkTransaction` has seen. */
+  level = historyLevel;
   #parts = transactionPartsMax;
   #depth = transactionDepthMax;
 
@@ -299,12 +303,12 @@ function checkOperation(reader: ByteReader, size: Size): void {
       reader.varint();
       return;
     case "put":
-      if (checkPutOperation(reader)) size.usesLifetimes = true;
+      size.level = Math.max(size.level, checkPutOperation(reader));
       return;
     case "grant":
     case "revoke":
       decodeLeaseOperation(type, reader);
-      size.usesLifetimes = true;
+      size.level = Math.max(size.level, leaseLevel);
       return;
     case "delete":
       decodeFlags(reader, returnsPreviousFlag);

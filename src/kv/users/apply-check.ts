@@ -1,6 +1,8 @@
+import { branchesOf, goneResult } from "../branches.ts";
 import type { Command } from "../command.ts";
-import { plainResult, type Result } from "../result.ts";
-import { usesLifetimes } from "../transaction/transaction.ts";
+import { leaseLevel } from "../level.ts";
+import type { Result } from "../result.ts";
+import { levelOfTransaction } from "../transaction/transaction.ts";
 import { isPermitted, type Rights } from "./permissions.ts";
 import { adminRole, type UserChange } from "./user-change.ts";
 import type { Users } from "./user-table.ts";
@@ -11,10 +13,11 @@ import type { Users } from "./user-table.ts";
  */
 export function isStillPermitted(users: Users, command: Command): boolean {
   const { type } = command;
-  const dependsOnLeases = type === "transaction" && usesLifetimes(command.transaction);
+  const dependsOnLeases = type === "transaction" && levelOfTransaction(command.transaction) >= leaseLevel;
   if (command.permissionRevision === users.meta.revision && !dependsOnLeases) return true;
   // Only the leader itself creates these commands, so there is no user to check.
-  if (type === "clock" || type === "boots" || type === "level" || type === "expire") return true;
+  if (type === "clock" || type === "boots" || type === "level" || type === "expire" || type === "sweep")
+    return true;
   return isPermitted(command, users.rightsOf(command));
 }
 
@@ -23,9 +26,9 @@ export function isStillPermitted(users: Users, command: Command): boolean {
  * user has since lost the permission for the command, a successful result that contains data is withheld, and the answer is
  * ErrResultGone.
  */
-export function resultForRetry(kept: Result, command: Command, rights: Rights): Result {
+export function resultForRetry(kept: Result, command: Command, rights: Rights, level: number): Result {
   if (kept.status !== "OK" || kept.payload.length === 0 || isPermitted(command, rights)) return kept;
-  return plainResult("ErrResultGone", kept.revision);
+  return goneResult(kept.revision, branchesOf(command, kept, level));
 }
 
 /**

@@ -7,12 +7,18 @@ import type { Permission } from "./user-change.ts";
 
 /** The rights of a client without a valid login while authentication is enabled. */
 export const noRights: Rights = { is: () => false, mayUse: () => false, mayUseLease: () => false };
-export const serverRights: Rights = { is: () => true, mayUse: () => true, mayUseLease: () => true };
+export const serverRights: Rights = {
+  mayWriteAny: true,
+  is: () => true,
+  mayUse: () => true,
+  mayUseLease: () => true,
+};
 /** The rights of an administrator, and of every client while authentication is disabled. */
 export const adminRights: Rights = { ...serverRights, is: (rank) => rank !== "server" };
 
 /** The rights of a non-admin user: everything that at least one of the user's roles permits. */
 export class GrantedRights implements Rights {
+  readonly mayWriteAny: boolean;
   readonly #readable: KeySet;
   readonly #writable: KeySet;
   readonly #leases: LeaseTable;
@@ -22,6 +28,7 @@ export class GrantedRights implements Rights {
       permissions.filter(({ access }) => access !== other).map(({ range }) => range);
     this.#readable = new KeySet(without("write"));
     this.#writable = new KeySet(without("read"));
+    this.mayWriteAny = without("read").length > 0;
     this.#leases = leases;
   }
 

@@ -24,7 +24,7 @@ export type PlainRequestType =
 
 /** A decoded request, as input to `isPermitted`. Every `Command` and every `Read` is assignable to this type. */
 export type Request =
-  | { readonly type: "renew" | "compact" | "test" | "clock" | "boots" | "level" | "expire" }
+  | { readonly type: "renew" | "compact" | "test" | "clock" | "boots" | "level" | "expire" | "sweep" }
   | { readonly type: "transaction"; readonly transaction: Transaction }
   | { readonly type: "users"; readonly change: UserChange }
   | { readonly type: "put" | "delete" | "key"; readonly key: Bytes }
@@ -40,6 +40,8 @@ export type Use = "read" | "write";
 
 /** Says what the sender of a request may do. `isPermitted` uses it to allow or deny the request. */
 export interface Rights {
+  /** Whether there is any key that the sender may write. */
+  readonly mayWriteAny?: boolean;
   is(rank: Rank): boolean;
   mayUse(use: Use, keys: Bytes | KeyRange): boolean;
   /** Whether the sender may read or write (as `use` says) every key that is currently attached to the lease. */
@@ -93,6 +95,7 @@ export function isPermitted(request: Request, rights: Rights): boolean {
     case "boots":
     case "level":
     case "expire":
+    case "sweep":
       return rights.is("server");
     default:
       return unreachable(request);

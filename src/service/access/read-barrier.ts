@@ -21,6 +21,7 @@ export class ReadBarrier implements IndexRead {
   readonly mayForward = true;
   readonly isStale = false;
   readonly waitingBytes = 0;
+  leaseMs = 0;
   readonly waiting: AfterBarrier[] = [];
 
   index(): void {

@@ -1,0 +1,123 @@
+import type { Bytes } from "../../lib/bytes.ts";
+import type { OnChange } from "../execution.ts";
+import { endless } from "../key-record.ts";
+import { userKey, userKeysEnd } from "../keys.ts";
+import { nameOf } from "../lease/lease-table.ts";
+import { overdueLevel } from "../level.ts";
+import { isAboutLeases, isList, type RangeRead } from "../range-read.ts";
+import type { State } from "../state.ts";
+import { expireBytesMax, expireCountMax } from "../state-limits.ts";
+
+/** A range read that has more rows than this is not examined: it waits until nothing at all is overdue. */
+const examinedRowsMax = 256;
+
+/**
+ * Finds the keys and leases whose time is over at one moment, and that no `expire` command has reached yet. It remembers
+ * those that it was asked about, so that a command can end them before it takes effect.
+ */
+export class Overdue {
+  readonly #state: State;
+  readonly #leaseMs: number;
+  readonly #wallMs: number;
+  readonly #keys = new Map<string, Bytes>();
+  readonly #leases = new Set<string>();
+  #count = 0;
+  #bytes = 0;
+  /** Whether it has met more than one command may end. The surplus is reported as overdue, but not remembered. */
+  isOverBudget = false;
+
+  /** Returns undefined if nothing can be overdue at the lease time `timeMs`. That is the usual case, and costs no read. */
+  static at(state: State, timeMs: number): Overdue | undefined {
+    const leaseMs = Math.max(state.clockMs, timeMs);
+    const isAnyDue =
+      state.expiries.firstMs <= leaseMs + state.wallOffsetMs ||
+      (state.leases.first?.deadlineMs ?? Number.POSITIVE_INFINITY) <= leaseMs;
+    return isAnyDue && state.level >= overdueLevel ? new Overdue(state, leaseMs) : undefined;
+  }
+
+  private constructor(state: State, leaseMs: number) {
+    this.#state = state;
+    this.#leaseMs = leaseMs;
+    this.#wallMs = leaseMs + state.wallOffsetMs;
+  }
+
+  hasLease(id: string): boolean {
+    const lease = this.#state.leases.get(id);
+    if (lease === undefined || lease.deadlineMs > this.#leaseMs) return false;
+    if (!this.#leases.has(id) && this.#spend(Math.max(1, lease.keyCount), lease.keyBytes))
+      this.#leases.add(id);
+    return true;
+  }
+
+  hasKey(key: Bytes): boolean {
+    const { leases, expiries, store } = this.#state;
+    const lease = leases.leaseOf(key);
+    if (lease !== undefined && this.hasLease(lease)) return true;
+    if (expiries.firstMs > this.#wallMs) return false;
+    const { expires = Number.POSITIVE_INFINITY, valueBytes } = store.getExpiry(userKey(key));
+    if (expires > this.#wallMs) return false;
+    const name = nameOf(key);
+    if (!this.#keys.has(name) && this.#spend(1, key.length + valueBytes)) this.#keys.set(name, key.slice());
+    return true;
+  }
+
+  /** Whether any page of `read` may show something overdue. */
+  mayBeIn(read: RangeRead): boolean {
+    const { keys } = read;
+    if (isAboutLeases(read)) return true;
+    if (isList(keys)) return keys.length > examinedRowsMax || keys.some((key) => this.hasKey(key));
+    const end = keys.end === undefined ? userKeysEnd : userKey(keys.end);
+    const iterator = this.#state.store.newIterator({ showsDeletions: true });
+    try {
+      iterator.seek(userKey(keys.start));
+      for (let rows = 0; iterator.valid() && iterator.row().compareKey(end) < 0; iterator.next())
+        if (++rows > examinedRowsMax || (!iterator.isDeleted() && this.hasKey(iterator.key().subarray(1))))
+          return true;
+      return false;
+    } finally {
+      iterator.close();
+    }
+  }
+
+  /** Whether `end` will delete keys, and so make a revision. */
+  get endsKeys(): boolean {
+    return this.#keys.size > 0 || [...this.#leases].some((id) => this.#state.leases.get(id)!.keyCount > 0);
+  }
+
+  /** Ends the remembered keys and leases, in a revision of their own. */
+  end(changed: OnChange): void {
+    const state = this.#state;
+    const keys = [...this.#keys.values()];
+    for (const key of keys) state.leases.detach(key, state.revision);
+    for (const id of this.#leases) endLease(state, id, keys);
+    deleteExpired(state, keys, changed);
+  }
+
+  #spend(count: number, bytes: number): boolean {
+    this.isOverBudget ||= this.#count >= expireCountMax || this.#bytes >= expireBytesMax;
+    this.#count += count;
+    this.#bytes += bytes;
+    return !this.isOverBudget;
+  }
+}
+
+/** Removes a lease, and appends its keys to `keys`. The caller deletes them. */
+export function endLease({ leases, revision }: State, id: string, keys: Bytes[]): void {
+  for (const key of leases.keysOf(id)) {
+    leases.detach(key, revision);
+    keys.push(key);
+  }
+  leases.remove(id, revision);
+}
+
+/** Deletes keys in one new revision, with the event `expired`. They must have left their leases. */
+export function deleteExpired(state: State, keys: readonly Bytes[], changed: OnChange): void {
+  if (keys.length > 0) state.revision++;
+  for (const key of keys) {
+    const stored = userKey(key);
+    state.store.delete(stored, state.revision);
+    changed(stored, undefined, endless);
+  }
+  for (let at = 0; at < keys.length; at++)
+    state.events.add(state.revision, "expired", keys[at]!, 0, at === keys.length - 1);
+}

@@ -1,0 +1,89 @@
+import type { Clock } from "../env/clock.ts";
+import { sweepCommand } from "../kv/command.ts";
+import { overdueLevel } from "../kv/level.ts";
+import type { StateMachine } from "../kv/state-machine.ts";
+import type { Bytes } from "../lib/bytes.ts";
+import { KvraftError } from "../lib/error.ts";
+import type { ClusterTime } from "./cluster-time.ts";
+import type { Driver } from "./driver.ts";
+import type { Quota } from "./quota.ts";
+
+export interface ExpirySweepOptions {
+  readonly clock: Clock;
+  readonly machine: StateMachine;
+  readonly driver: Pick<Driver, "start" | "applied">;
+  readonly time: Pick<ClusterTime, "isRunning" | "prepare" | "nextStampMs">;
+  readonly quota: Pick<Quota, "isTight">;
+}
+
+/** One check searches for at most this long and this many rows. */
+const searchMs = 2;
+const searchRowsMax = 4096;
+/** The pause between two passes is this long, plus `restMsPerRow` for each row that the last pass has read in vain. */
+const restMs = 5_000;
+const restMsPerRow = 1;
+
+/**
+ * On the leader, walks through the expiry index, and proposes the removal of rows whose keys were deleted or got another time.
+ * Without this, such a row would take space until it is due, which may be years later.
+ */
+export class ExpirySweep {
+  readonly #options: ExpirySweepOptions;
+  /** Where the present pass goes on; undefined between two passes. */
+  #next: Bytes | undefined;
+  /** The revision at the start of the last pass. Only a change of a key can outdate a row. */
+  #revision = 0;
+  #endedAtMs = 0;
+  #keptCount = 0;
+  #proposedIndex = 0;
+
+  constructor(options: ExpirySweepOptions) {
+    this.#options = options;
+  }
+
+  /** Called several times a second. */
+  check(): void {
+    const { clock, machine, driver, time, quota } = this.#options;
+    if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.level < overdueLevel) return;
+    if (!time.isRunning || driver.applied.index < this.#proposedIndex) return;
+    if (this.#next === undefined) {
+      const pauseMs = restMs + (quota.isTight ? 0 : this.#keptCount * restMsPerRow);
+      if (machine.revision === this.#revision || clock.monotonicMs() - this.#endedAtMs < pauseMs) return;
+      this.#revision = machine.revision;
+      this.#keptCount = 0;
+    }
+    try {
+      this.#search();
+    } catch (error) {
+      // A damaged block fails the reads of clients, which report it. The next pass tries again.
+      if (!(error instanceof KvraftError)) throw error;
+      this.#next = undefined;
+    }
+    this.#endedAtMs = clock.monotonicMs();
+  }
+
+  /** The last proposal may be lost, so the next pass begins anew. */
+  lostLeadership(): void {
+    this.#next = undefined;
+    this.#revision = 0;
+    this.#proposedIndex = 0;
+  }
+
+  #search(): void {
+    const { clock, machine, driver, time } = this.#options;
+    const untilMs = clock.monotonicMs() + searchMs;
+    let visits = 0;
+    const mayGoOn = () => ++visits % 64 !== 0 || (visits < searchRowsMax && clock.monotonicMs() < untilMs);
+    const { rows, keptCount, next } = machine.findOutdated(this.#next, mayGoOn);
+    if (rows.length > 0) {
+      const started = time.prepare() ? driver.start(sweepCommand(time.nextStampMs(), rows)) : undefined;
+      if (started?.ok !== true) {
+        this.#next = rows[0];
+        return;
+      }
+      this.#proposedIndex = started.index;
+    }
+    this.#keptCount += keptCount;
+    this.#next = next;
+  }
+}
