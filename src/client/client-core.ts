@@ -131,8 +131,8 @@ export class ClientCore {
   }
 
   /**
-   * Calls `send` with true, so that it uses the commands of feature level 5. If the cluster has not reached that level, calls
-   * it again with false, and does so at once for a while.
+   * Calls `send` with true, so that it uses the commands of feature level 5. If the cluster has not reached that level,
+   * calls it again with false, and does so at once for a while.
    */
   async withNewest<T>(send: (isNewest: boolean) => Promise<T>): Promise<T> {
     const { clock } = this.env;

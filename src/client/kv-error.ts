@@ -1,5 +1,5 @@
 import type { DecidedStatus } from "../kv/result-status.ts";
-import { leaseKeysMax, leasesMax, visitedKeysMax } from "../kv/state-limits.ts";
+import { leaseKeysMax, leasesMax, visitedKeysMax, wideLeaseKeysMax } from "../kv/state-limits.ts";
 
 /**
  * The effect of a failed call on the data:
@@ -68,7 +68,7 @@ export function failureOf(name: string, status: keyof typeof reasons, reason?: s
 export function resultGone(name: string, revision: number, isTrue: boolean | undefined): KVError {
   const branch =
     isTrue === undefined ? "" : isTrue ? "; its conditions were true" : "; a condition was false";
-  const text = `The servers have applied the attempt to ${name} earlier, at revision ${revision}, and do not keep its result any more`;
+  const text = `The servers have applied the attempt to ${name} at revision ${revision}, and no longer keep its result`;
   const facts = isTrue === undefined ? { revision } : { revision, isTrue };
   return Object.assign(new KVError("done", "ErrResultGone", text + branch), facts);
 }
@@ -81,8 +81,9 @@ const reasons: Record<Exclude<DecidedStatus, "OK" | "ErrResultGone">, string> = 
   ErrNoLease: "the lease has expired, was revoked, or never existed; grant a new one",
   ErrLeaseExists: "a lease with this id exists already; choose another id",
   ErrLeaseLimit:
-    `there would be more than ${leasesMax} leases, more than ${leaseKeysMax} keys with one lease, or too many bytes of ` +
-    "keys with leases; revoke leases, or give the keys a time to live instead",
+    `there would be more than ${leasesMax} leases, more than ${wideLeaseKeysMax} keys with one lease ` +
+    `(${leaseKeysMax} below level 5), or too many bytes of keys with leases; revoke leases, or give the keys a time to ` +
+    "live instead",
   ErrPermissionLost: "the user has lost the permission while the call was under way",
   ErrUsers: "users or roles cannot be changed like this",
   ErrTooMuch:

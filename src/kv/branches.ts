@@ -23,7 +23,9 @@ export function branchesOf(command: Command, { status, payload }: Result, level:
   }
 }
 
-/** The answer to a retry whose payload is gone. Its own payload is as much of the original's beginning as `branches` tells. */
+/**
+ * The answer to a retry whose payload is gone. Its own payload is as much of the original's beginning as `branches` tells.
+ */
 export function goneResult(revision: number, branches: number): Result {
   const bytes = [...branches.toString(2).slice(1)].flatMap((bit) => [statusNumber("OK"), Number(bit)]);
   return { status: "ErrResultGone", revision, payload: Uint8Array.from(bytes.slice(1)) };

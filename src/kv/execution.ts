@@ -11,6 +11,12 @@ export type OnChange = (key: Bytes, value: Bytes | undefined, lifetime: Lifetime
  */
 export const stepBytes = 4096;
 
+/** Work that yields about once for each key, so that its caller can pause it. */
+export type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
+
+/** A command that writes more keys than this does so over several turns of the event loop. See `Execution.isLarge`. */
+export const writtenAtOnceMax = 8192;
+
 /**
  * Applies a long-running command in steps, over one or several turns of the event loop. Each step looks at one key of the
  * store. Only `finish` changes the replicated state.
@@ -20,13 +26,15 @@ export interface Execution {
   step(): boolean;
   /** How many bytes were read from the store so far. */
   readonly readBytes: number;
+  /** Whether `finish` may delete so many keys that it must pause. Read this after the last step. */
+  readonly isLarge: boolean;
   /**
    * Writes the command's changes to the state. The caller must first call `step` until it returns true, and advance
    * `State.clockMs` to the command's timestamp.
    */
-  finish(changed: OnChange): Result;
+  finish(changed: OnChange): Steps<Result>;
   /** How much work `finish` has done, in steps. One step is the work of visiting one key. Read this only after `finish`. */
   readonly finishSteps: number;
-  /** Cancels an unfinished command and closes its store iterators. The state does not change. */
+  /** Cancels a command before its `finish`, and closes its store iterators. The state does not change. */
   abandon(): void;
 }

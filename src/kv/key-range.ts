@@ -6,7 +6,7 @@
  *
  * Example, all keys that begin with "a": 01 61 01 01 62.
  */
-import type { Bytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes } from "../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
 
 export interface KeyRange {
@@ -17,6 +17,17 @@ export interface KeyRange {
 /** The range of all keys that begin with `prefix`. */
 export function rangeOfPrefix(prefix: Bytes): KeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
+}
+
+export function isInRange({ start, end }: KeyRange, key: Bytes): boolean {
+  return compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0);
+}
+
+/** The range that has only this key. */
+export function rangeOfKey(key: Bytes): KeyRange {
+  const end = new Uint8Array(key.length + 1);
+  end.set(key);
+  return { start: key, end };
 }
 
 /** The first key after all keys that begin with `prefix`; undefined when there is none. */

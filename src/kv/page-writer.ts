@@ -1,6 +1,6 @@
-import { type Bytes, compareBytes } from "../lib/bytes.ts";
+import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
 import type { ByteWriter } from "../lib/codec.ts";
-import type { KeyRange } from "./key-range.ts";
+import { type KeyRange, rangeOfKey } from "./key-range.ts";
 import { encodeKeyRecord, encodeLife, type KeyRecord } from "./key-record.ts";
 import { userKey, userKeysEnd } from "./keys.ts";
 import { deletedRow, isList, pageEnd, type RangeRead, rangeReadBytes, recordRow } from "./range-read.ts";
@@ -137,7 +137,7 @@ class PageWriter {
         if (!isInside || this.#isComplete) return undefined;
         if (this.#mayVisit() && (row.isDeleted || this.#copyRow(row))) continue;
         const key = row.bytes.slice(row.keyStart + 1, row.keyEnd);
-        return isReverse ? { start, end: keyAfter(key) } : { start: key, end };
+        return isReverse ? { start, end: rangeOfKey(key).end } : { start: key, end };
       }
       return undefined;
     } finally {
@@ -175,7 +175,8 @@ class PageWriter {
       if (!this.#hasRoomFor(key.length + (reads === "records" ? record.value.length : 0))) return false;
       this.#output.u8(recordRow);
       this.#output.bytes(key);
-      if (reads === "records") encodeKeyRecord(this.#output, record);
+      if (reads !== "keys")
+        encodeKeyRecord(this.#output, reads === "heads" ? { ...record, value: emptyBytes } : record);
     }
     this.count++;
     return true;
@@ -191,8 +192,8 @@ class PageWriter {
       if (!this.#hasRoomFor(row.keyEnd - keyStart + valueBytes)) return false;
       output.u8(recordRow);
       output.bytesBetween(row.bytes, keyStart, row.keyEnd);
-      if (reads === "records") {
-        output.bytesBetween(row.bytes, row.valueStart, row.valueEnd);
+      if (reads !== "keys") {
+        output.bytesBetween(row.bytes, row.valueStart, row.valueStart + valueBytes);
         encodeLife(output, row);
       }
     }
@@ -206,11 +207,4 @@ class PageWriter {
     const bytes = rowOverheadBytes + length;
     return this.#output.length - this.#start + bytes <= this.#limits.bytesMax;
   }
-}
-
-/** Returns the smallest possible key that sorts after `key`: `key` followed by a zero byte. */
-function keyAfter(key: Bytes): Bytes {
-  const after = new Uint8Array(key.length + 1);
-  after.set(key);
-  return after;
 }

@@ -3,7 +3,7 @@
  * result. Each page contains the request for the next page, so a server keeps nothing between two pages, and any member can
  * answer the next request.
  *
- *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts),
+ *     range-read := reads u8 (0 records, 1 keys, 2 count, 3 versions; 4 and 5: lease/lease-read.ts; 6 heads),
  *                   flags u8 (1 reverse, 2 list of keys), revision varint, limit varint, bytesMax varint, range | keys
  *     keys       := count varint, (key bytes)*
  *     page       := revision varint, row*, 0, count varint, hasNext u8 (0 or 1), [next bytes]
@@ -22,8 +22,11 @@ import { decodeKeyRecord, type KeyRecord } from "./key-record.ts";
 import { visitedKeysMax } from "./state-limits.ts";
 
 export interface RangeRead {
-  /** Selects the kind of result. With "versions", the read returns all retained versions of one key, newest first. */
-  readonly reads: "records" | "keys" | "count" | "versions" | "leases" | "lease-keys";
+  /**
+   * Selects the kind of result. With "versions", the read returns all retained versions of one key, newest first. "heads"
+   * are records with empty values, and need level 5.
+   */
+  readonly reads: "records" | "heads" | "keys" | "count" | "versions" | "leases" | "lease-keys";
   /** Whether to read the keys in descending order. */
   readonly isReverse: boolean;
   /** The revision at which to read; 0 means the current one. If `reads` is "versions", later versions are left out. */
@@ -72,7 +75,7 @@ export const listKeysMax = visitedKeysMax;
  */
 export const rangeReadBytesMax = 4 * 1024 * 1024;
 
-const kinds = ["records", "keys", "count", "versions", "leases", "lease-keys"] as const;
+const kinds = ["records", "keys", "count", "versions", "leases", "lease-keys", "heads"] as const;
 const reverseFlag = 1;
 const listFlag = 2;
 export const pageEnd = 0;

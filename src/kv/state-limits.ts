@@ -45,6 +45,12 @@ export const keptPayloadOverheadBytes = 128;
  */
 export const visitedKeysMax = 10_000;
 /**
+ * From level 5 on, the queries, clears and revocations of one transaction may pass this many keys, with this many bytes of
+ * keys to delete. These keys do not count as visited. Later commands wait for about a second at this limit.
+ */
+export const scannedKeysMax = 1_000_000;
+export const clearedBytesMax = 128 * 1024 * 1024;
+/**
  * One transaction may read at most this many bytes of values from the store, including the reads for its comparisons.
  * Reading that much takes about 30 ms.
  */
@@ -66,10 +72,15 @@ export const ttlMsMin = 10;
 export const ttlMsMax = 3653 * 86_400_000;
 /** At most this many leases exist at the same time. Each takes about 200 bytes of memory. */
 export const leasesMax = 500_000;
-/** From level 5 on, a user who may write no key gets no lease while this many exist. Writers need the rest for their locks. */
+/**
+ * From level 5 on, a user who may write no key gets no lease while this many exist. Writers need the rest for their locks.
+ */
 export const readerLeasesMax = leasesMax / 2;
 /** At most this many keys may be attached to one lease, so that a single command can delete them all when the lease ends. */
 export const leaseKeysMax = visitedKeysMax;
+/** `leaseKeysMax` and `leaseKeyBytesMax` from level 5 on, where a lease can end over several turns of the event loop. */
+export const wideLeaseKeysMax = 100_000;
+export const wideLeaseKeyBytesMax = 32 * 1024 * 1024;
 /** The estimated bookkeeping memory, in bytes, for each key that is attached to a lease. */
 export const attachedOverheadBytes = 128;
 /** The maximum total size of the keys attached to one lease. A key's size is its length plus `attachedOverheadBytes`. */

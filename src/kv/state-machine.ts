@@ -7,18 +7,19 @@ import { type BootRow, decodeBoots } from "./admitted-boots.ts";
 import { branchesOf } from "./branches.ts";
 import { type Command, decodeCommand } from "./command.ts";
 import type { SessionStamp } from "./command-head.ts";
+import { AfterOverdue } from "./commands/after-overdue.ts";
 import { executeBoots } from "./commands/boots.ts";
 import { executeClock } from "./commands/clock.ts";
 import { executeCompact } from "./commands/compact.ts";
-import { executeDelete } from "./commands/delete.ts";
+import { type DeleteCommand, executeDelete } from "./commands/delete.ts";
 import { executeLevel } from "./commands/level.ts";
-import { executePut } from "./commands/put.ts";
+import { executePut, type PutCommand } from "./commands/put.ts";
 import { RenewExecution } from "./commands/renew.ts";
 import { executeSweep } from "./commands/sweep.ts";
 import { executeTest } from "./commands/test.ts";
 import { TransactionExecution } from "./commands/transaction.ts";
 import { executeUsers } from "./commands/users.ts";
-import { type Execution, type OnChange, stepBytes } from "./execution.ts";
+import { type Execution, type OnChange, type Steps, stepBytes } from "./execution.ts";
 import { ExpireExecution } from "./expiry/expire-execution.ts";
 import type { OutdatedRows } from "./expiry/expiry-index.ts";
 import { Overdue } from "./expiry/overdue.ts";
@@ -44,7 +45,7 @@ import { plainResult, type Result } from "./result.ts";
 import { isDecided, statusNumber } from "./result-status.ts";
 import { type Admission, SessionTable } from "./session-table.ts";
 import { emptyState, type State, type UsersListener } from "./state.ts";
-import type { Store } from "./store.ts";
+import type { AtSequence, Store } from "./store.ts";
 import { isStillPermitted, principalsLosingRights, resultForRetry } from "./users/apply-check.ts";
 import type { Users } from "./users/user-table.ts";
 
@@ -55,8 +56,17 @@ type LongCommand = Extract<Command, { readonly type: "transaction" | "renew" | "
 interface Running {
   readonly index: number;
   readonly data: Bytes;
-  readonly command: LongCommand;
+  readonly command: Command;
   readonly execution: Execution;
+}
+
+/** A large command whose changes are partly written. They have later revisions than `revision`, which readers still get. */
+interface Writing {
+  readonly steps: Steps<Result>;
+  readonly revision: number;
+  /** Whether anything was overdue when the writing began. The tables of leases and expiry times no longer tell. */
+  readonly wasDue: boolean;
+  readonly listener: HistoryListener | undefined;
 }
 
 /**
@@ -90,6 +100,7 @@ export class StateMachine {
    * How many more keys a long-running command may visit before it must pause and let the event loop run. See `sliceSteps`.
    */
   #stepsLeft = sliceSteps;
+  #writing: Writing | undefined;
   #loading: Generator<undefined, void, undefined> | undefined;
 
   /**
@@ -108,8 +119,12 @@ export class StateMachine {
    */
   reload(applied: number): void {
     const state = this.#state;
-    const { store, revision: oldRevision } = state;
+    const { store } = state;
+    const oldRevision = this.revision;
     this.#running?.execution.abandon();
+    this.#writing?.steps.return(plainResult("OK", 0));
+    state.events.listener ??= this.#writing?.listener;
+    this.#writing = undefined;
     this.#running = undefined;
     this.#loading?.return();
     this.#applied = applied;
@@ -167,7 +182,20 @@ export class StateMachine {
    * The revision of the database. It grows by 1 with each command that changes a key. An empty database has revision 1.
    */
   get revision(): number {
-    return this.#state.revision;
+    return this.#writing?.revision ?? this.#state.revision;
+  }
+
+  /**
+   * Whether a large command has written a part of its changes. Keys are read as they were before it. Leases must not be
+   * read, and the state must not be saved, until `continueCommand` has returned the result.
+   */
+  get isWriting(): boolean {
+    return this.#writing !== undefined;
+  }
+
+  /** Whether `leases` can be read: it is neither being loaded nor being changed by a large command. */
+  get areLeasesWhole(): boolean {
+    return this.#loading === undefined && this.#writing === undefined;
   }
 
   /** The oldest revision that can be read. The command `compact` raises it. */
@@ -273,7 +301,9 @@ export class StateMachine {
 
   /** Whether a read of the present state may show a key or a lease that is overdue at the lease time `leaseMs`. */
   mayShowOverdue(read: Bytes | RangeRead, leaseMs: number): boolean {
+    if (this.isLoading) return true;
     const overdue = Overdue.at(this.#state, leaseMs);
+    if (this.#writing !== undefined) return overdue !== undefined || this.#writing.wasDue;
     return (
       overdue !== undefined && (read instanceof Uint8Array ? overdue.hasKey(read) : overdue.mayBeIn(read))
     );
@@ -315,12 +345,12 @@ export class StateMachine {
       this.#running = { index, data, command, execution: begin(state, command) };
       return this.#run(this.#running);
     }
-    this.#advance(index);
-    state.clockMs = clockMs;
     if (command.type === "put" || command.type === "delete") {
       const overdue = Overdue.at(state, clockMs);
-      if (overdue?.hasKey(command.key) === true) overdue.end(this.#noteChange);
+      if (overdue?.hasKey(command.key) === true) return this.#runAfter(overdue, index, data, command);
     }
+    this.#advance(index);
+    state.clockMs = clockMs;
     const losing = command.type === "users" ? principalsLosingRights(state.users, command.change) : undefined;
     const result = execute(state, command);
     if (losing !== undefined && result.status === "OK") this.#sessions.dropPayloadsOf(losing);
@@ -350,12 +380,12 @@ export class StateMachine {
   }
 
   get(key: Bytes): Bytes | undefined {
-    return this.#state.store.get(userKey(key));
+    return this.#state.store.get(userKey(key), this.#shown);
   }
 
   /** Returns a key's record: its value and its metadata, such as its revisions and its version count. */
   getRecord(key: Bytes): KeyRecord | undefined {
-    return this.#state.store.getRecord(userKey(key));
+    return this.#state.store.getRecord(userKey(key), this.#shown);
   }
 
   /** Returns the record that a key had at a revision. Requires a revision from `compactRevision` to the present one. */
@@ -378,17 +408,36 @@ export class StateMachine {
     const { store, level, revision } = this.#state;
     // Feature level 1 does not allow reads of past revisions, so hide the old versions that the store may still have.
     if (level < historyLevel) store.raiseHistoryFloor(revision);
-    writePage(output, store, read, revision, limits);
+    writePage(
+      output,
+      store,
+      read.revision === 0 ? { ...read, revision: this.revision } : read,
+      revision,
+      limits,
+    );
   }
 
   /**
-   * Yields the events from `revision` up to the current revision. `revision` must be above `compactRevision`. The generator
-   * pins files of the store, so run it to the end or call its `return`. Throws a KvraftError (CORRUPTION) if events are
-   * missing.
+   * Yields the events from `revision` up to the current revision, or from a later `part` of it. Requires `hasEventsOf`. The
+   * generator pins files of the store, so run it to the end or call its `return`. Throws a KvraftError (CORRUPTION) if
+   * events are missing.
    */
-  eventsFrom(revision: number): Generator<Event, void, undefined> {
-    const { events, revision: last } = this.#state;
-    return events.between(revision, last);
+  eventsFrom(revision: number, part = 0): Generator<Event, void, undefined> {
+    return this.#state.events.between({ revision, part }, this.revision);
+  }
+
+  /** Whether the events of `revision` can be read. Those of `compactRevision` can, unless the history begins there. */
+  hasEventsOf(revision: number): boolean {
+    if (revision !== this.compactRevision) return revision > this.compactRevision;
+    const events = this.eventsFrom(revision);
+    try {
+      return events.next().done !== true;
+    } catch (error) {
+      if (!(error instanceof KvraftError)) throw error;
+      return false;
+    } finally {
+      events.return();
+    }
   }
 
   /**
@@ -404,6 +453,7 @@ export class StateMachine {
    * true when everything is written. After false, call again; applying entries between the calls is allowed.
    */
   save(sessionsMax = Number.POSITIVE_INFINITY): boolean {
+    assert(this.#writing === undefined, "a state is saved only between two revisions");
     const { store, level, revision, clockMs, wallOffsetMs, events } = this.#state;
     for (const { name, record } of this.#sessions.takeChanges(sessionsMax)) {
       if (record === undefined) store.delete(sessionKey(name), revision);
@@ -425,8 +475,8 @@ export class StateMachine {
   }
 
   #findRow(isOld: (row: RowHead) => boolean): number {
-    const { events, compactRevision, revision } = this.#state;
-    return Math.max(this.compactRevision, events.findLast(compactRevision + 1, revision, isOld) ?? 0);
+    const { events, compactRevision } = this.#state;
+    return Math.max(this.compactRevision, events.findLast(compactRevision + 1, this.revision, isOld) ?? 0);
   }
 
   #checkNext(index: number): void {
@@ -461,7 +511,23 @@ export class StateMachine {
     return this.#noteResult(data, denial);
   }
 
+  get #shown(): AtSequence | undefined {
+    return this.#writing && { sequence: this.#writing.revision };
+  }
+
+  #runAfter(
+    overdue: Overdue,
+    index: number,
+    data: Bytes,
+    command: PutCommand | DeleteCommand,
+  ): Result | undefined {
+    const execution = new AfterOverdue(overdue, () => execute(this.#state, command));
+    this.#running = { index, data, command, execution };
+    return this.#run(this.#running);
+  }
+
   #run(running: Running): Result | undefined {
+    if (this.#writing !== undefined) return this.#write(running, this.#writing);
     const { execution } = running;
     while (this.#stepsLeft > 0) {
       const readBefore = execution.readBytes;
@@ -471,24 +537,45 @@ export class StateMachine {
     return undefined;
   }
 
-  #finish({ index, data, command, execution }: Running): Result {
+  #finish(running: Running): Result | undefined {
+    const { index, command, execution } = running;
     const state = this.#state;
-    this.#running = undefined;
+    const { revision, events } = state;
     this.#advance(index);
     state.clockMs = Math.max(state.clockMs, command.timeMs);
-    const result = execution.finish(this.#noteChange);
+    const steps = execution.finish(this.#noteChange);
+    if (!execution.isLarge)
+      for (;;) {
+        const { done, value } = steps.next();
+        if (done === true) return this.#end(running, value);
+      }
+    // Watchers must not see a part of a revision. They read it from the store when it is complete.
+    const wasDue = Overdue.at(state, state.clockMs) !== undefined;
+    this.#writing = { steps, revision, wasDue, listener: events.listener };
+    events.listener = undefined;
+    return undefined;
+  }
+
+  #write(running: Running, { steps, revision, listener }: Writing): Result | undefined {
+    for (; this.#stepsLeft > 0; this.#stepsLeft--) {
+      const { done, value } = steps.next();
+      if (done !== true) continue;
+      this.#writing = undefined;
+      this.#state.events.listener = listener;
+      listener?.replaced(revision);
+      return this.#end(running, value);
+    }
+    return undefined;
+  }
+
+  #end({ index, data, command, execution }: Running, result: Result): Result {
+    const { clockMs, level } = this.#state;
+    this.#running = undefined;
     this.#stepsLeft -= 1 + execution.finishSteps;
     const { session, principal } = command;
     // A transaction that has met too many overdue keys is not done. Its client repeats it with the same number.
     if (session !== undefined && isDecided(result.status))
-      this.#sessions.record(
-        session,
-        principal,
-        index,
-        state.clockMs,
-        result,
-        branchesOf(command, result, state.level),
-      );
+      this.#sessions.record(session, principal, index, clockMs, result, branchesOf(command, result, level));
     return this.#noteResult(data, result);
   }
 

@@ -326,7 +326,7 @@ export class Driver {
     // If a snapshot is being installed, skip the flush. This is safe: the snapshot replaces the whole state atomically.
     if (this.#isInstalling) return;
     this.#options.store.flushSealed();
-    if (this.#appliedIndex === this.#sealedIndex) return;
+    if (this.#appliedIndex === this.#sealedIndex || this.#options.machine.isWriting) return;
     this.#sealStore();
     this.#options.store.flushSealed();
   }
@@ -441,7 +441,8 @@ export class Driver {
   }
 
   get #isSealDue(): boolean {
-    const { store, unsealedBytesMax } = this.#options;
+    const { store, machine, unsealedBytesMax } = this.#options;
+    if (machine.isWriting) return false;
     return (store.isFull || this.#unsealedBytes >= unsealedBytesMax || this.#isSealAsked) && store.canSeal;
   }
 
@@ -528,7 +529,8 @@ export class Driver {
   #applyBytesMax(): number {
     if (this.#isInstalling) return 0;
     const { pressure } = this.#options.store;
-    if (pressure === 0) return Number.POSITIVE_INFINITY;
+    // Only a flush lowers the pressure, and no flush can begin before a large command has written all its changes.
+    if (pressure === 0 || this.#options.machine.isWriting) return Number.POSITIVE_INFINITY;
     // Round down: the result is used as a byte count for reading the log.
     return Math.max(0, Math.floor((1 - pressure) * pressedTickBytesMax) - this.#pressedBytes);
   }

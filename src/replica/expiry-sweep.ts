@@ -24,8 +24,8 @@ const restMs = 5_000;
 const restMsPerRow = 1;
 
 /**
- * On the leader, walks through the expiry index, and proposes the removal of rows whose keys were deleted or got another time.
- * Without this, such a row would take space until it is due, which may be years later.
+ * On the leader, walks through the expiry index, and proposes the removal of rows whose keys were deleted or got another
+ * time. Without this, such a row would take space until it is due, which may be years later.
  */
 export class ExpirySweep {
   readonly #options: ExpirySweepOptions;
@@ -45,7 +45,7 @@ export class ExpirySweep {
   check(): void {
     const { clock, machine, driver, time, quota } = this.#options;
     if (machine.firstExpiryMs === Number.POSITIVE_INFINITY || machine.level < overdueLevel) return;
-    if (!time.isRunning || driver.applied.index < this.#proposedIndex) return;
+    if (!time.isRunning || machine.isWriting || driver.applied.index < this.#proposedIndex) return;
     if (this.#next === undefined) {
       const pauseMs = restMs + (quota.isTight ? 0 : this.#keptCount * restMsPerRow);
       if (machine.revision === this.#revision || clock.monotonicMs() - this.#endedAtMs < pauseMs) return;

@@ -73,6 +73,8 @@ function problemOfOperation(operation: Operation, limits: KeyLimits): Problem | 
     case "transaction":
       return problemOfTransaction(operation.transaction, limits);
     case "range":
+    case "query":
+    case "clear":
     case "delete-range":
     case "grant":
     case "revoke":

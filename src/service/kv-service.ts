@@ -318,7 +318,11 @@ export class KvService {
   turnEnds(): void {
     this.watches.turnEnds();
     const { applied } = this.#options.driver;
-    if (this.#postponed.count > 0 && applied.index !== this.#triedIndex && !this.#options.machine.isLoading) {
+    if (
+      this.#postponed.count > 0 &&
+      applied.index !== this.#triedIndex &&
+      this.#options.machine.areLeasesWhole
+    ) {
       this.#triedIndex = applied.index;
       this.#ready.add(this.#postponed.takeAll());
       this.#answerReads();

@@ -173,9 +173,10 @@ export class ReadyReads {
 
   #isPostponed(read: KeyRead | PageRead, keys: Bytes | RangeRead): boolean {
     const { machine, postpone } = this.#options;
-    const mustWait = machine.isLoading
-      ? read.leaseMs > 0 || (!(keys instanceof Uint8Array) && isAboutLeases(keys))
-      : read.leaseMs > 0 && machine.mayShowOverdue(keys, read.leaseMs);
+    const needsLeases = !(keys instanceof Uint8Array) && isAboutLeases(keys);
+    const mustWait =
+      (needsLeases && !machine.areLeasesWhole) ||
+      (read.leaseMs > 0 && machine.mayShowOverdue(keys, read.leaseMs));
     if (!mustWait) return false;
     read.source.hold(read.waitingBytes);
     postpone(read);

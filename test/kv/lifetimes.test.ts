@@ -12,6 +12,7 @@ import { KeyFilter } from "../../src/kv/lease/key-filter.ts";
 import type { LeaseTable } from "../../src/kv/lease/lease-table.ts";
 import {
   attachedBytesMax,
+  leaseKeyBytesMax,
   leaseKeysMax,
   leasesMax,
   renewalsMax,
@@ -150,12 +151,20 @@ test.each(["delete", "expired"])(
 test("the number of leases and the bytes of their keys are limited", () => {
   const tableOf = (size: number, attachedBytes: number) =>
     ({ size, attachedBytes, get: (_) => undefined }) as LeaseTable;
-  const full = new LeaseChanges(tableOf(leasesMax - 1, attachedBytesMax - 200), leasesMax, () => false);
+  const full = new LeaseChanges(
+    tableOf(leasesMax - 1, attachedBytesMax - 200),
+    { leases: leasesMax, keys: leaseKeysMax, keyBytes: leaseKeyBytesMax },
+    () => false,
+  );
   expect([full.grant(lease, 10), full.grant(leaseId(2), 10)]).toEqual(["OK", "ErrLeaseLimit"]);
   expect(["a", "b"].map((key) => full.move(toUtf8(key), undefined, lease))).toEqual(["OK", "ErrLeaseLimit"]);
   full.undoTo(0);
   expect(full.grant(leaseId(2), 10)).toBe("OK");
-  const empty = new LeaseChanges(tableOf(0, 0), leasesMax, () => false);
+  const empty = new LeaseChanges(
+    tableOf(0, 0),
+    { leases: leasesMax, keys: leaseKeysMax, keyBytes: leaseKeyBytesMax },
+    () => false,
+  );
   empty.grant(lease, 10);
   const key = new Uint8Array(65_536);
   expect(many(130, () => empty.move(key, undefined, lease)).indexOf("ErrLeaseLimit")).toBe(127);

@@ -152,6 +152,25 @@ class Run {
         this.#delete(key);
         return { status: "OK", ...(operation.returnsPrevious ? { record } : {}) };
       }
+      case "query": {
+        const { range, reads, sortBy, isDescending, limit, candidates, ...bounds } = operation.query;
+        const all = namesIn(this.records, range).map((name) => ({ name, ...this.records.get(name)! }));
+        const propertyOf = (row) =>
+          sortBy === "key" ? row.name : sortBy === "value" ? fromUtf8(row.value) : row[sortBy];
+        const order = (a, b) => Number(propertyOf(a) > propertyOf(b)) - Number(propertyOf(a) < propertyOf(b));
+        const matches = (reads === "count" ? [] : all.slice(0, candidates || undefined))
+          .filter(({ created }) => created >= bounds.createdMin && created <= (bounds.createdMax || Infinity))
+          .filter(
+            ({ modified }) => modified >= bounds.modifiedMin && modified <= (bounds.modifiedMax || Infinity),
+          )
+          .sort((a, b) => (isDescending ? order(b, a) : order(a, b)));
+        const rows = matches.slice(0, limit || undefined).map(({ name, ...record }) => ({
+          key: toUtf8(name),
+          record: reads === "heads" ? { ...record, value: new Uint8Array(0) } : record,
+        }));
+        return { status: "OK", rows, hasMore: rows.length < matches.length, count: all.length };
+      }
+      case "clear":
       case "delete-range": {
         const names = namesIn(this.records, operation.range);
         const rows = names.map((name) => ({ key: toUtf8(name), record: this.records.get(name) }));

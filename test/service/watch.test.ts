@@ -164,15 +164,15 @@ test("a compacted watch ends with the reason and the oldest usable revision", as
   await start(1);
   const unread = client.watch({ from: 2 });
   await world.wait(unread.started);
-  for (const key of ["a", "b", "c"]) await put(key);
+  for (const key of ["a", "b", "c", "d"]) await put(key);
   await world.run(2200);
-  await world.wait(client.compact(3));
+  await world.wait(client.compact(4));
   const lines = new Lines(unread);
-  const compacted = { outcome: "refused", code: "ErrCompacted", oldestRevision: 4 };
+  const compacted = { outcome: "refused", code: "ErrCompacted", oldestRevision: 5 };
   expect(await lines.failure()).toMatchObject(compacted);
   expect(lines.all).toEqual(["2 put a"]);
   expect(await new Lines(client.watch({ from: 3 })).failure()).toMatchObject(compacted);
-  expect(await new Lines(client.watch({ from: 4 })).until(1)).toEqual(["4 put c"]);
+  expect(await new Lines(client.watch({ from: 4 })).until(2)).toEqual(["4 put c", "5 put d"]);
 });
 
 test("an idle watch resumes after the history of other keys was compacted", async () => {
@@ -194,7 +194,9 @@ test("the automatic compaction waits for a slow watcher on a follower", async ()
   await world.run(200);
   for (const key of ["b", "c"]) await put(key);
   await world.run(4000);
-  expect(await new Lines(client.watch({ from: 2 })).failure()).toMatchObject({ oldestRevision: 3 });
+  expect(await new Lines(client.watch({ from: 2, previous: true })).failure()).toMatchObject({
+    oldestRevision: 3,
+  });
   expect(await new Lines(slow).until(3)).toEqual(["2 put a", "3 put b", "4 put c"]);
 });
 

@@ -85,6 +85,8 @@ function fieldsOf(
   switch (operation.type) {
     case "get":
       return result.record === undefined ? null : recordFields(operation.key, result.record, settings);
+    case "query":
+      return { count: result.count };
     case "range":
       if (operation.reads === "count") return { count: result.count };
       return {
@@ -98,6 +100,7 @@ function fieldsOf(
       return { ok: true };
     case "revoke":
     case "delete":
+    case "clear":
     case "delete-range":
       return { deleted: deletedBy(result) };
     case "add":

@@ -150,17 +150,17 @@ export class Acquisition {
    */
   async #awaitTurn({ fence, lease }: Place): Promise<number | undefined> {
     while (!lease.lost.aborted) {
-      const queue = await this.#step(lease.lost, (options) => this.#queue.read(options));
-      if (queue === undefined) continue;
-      const { records, revision } = queue;
-      const at = records.findIndex(({ created }) => created === fence);
-      if (at <= 0) return at === 0 ? revision : undefined;
+      const place = await this.#step(lease.lost, (options) =>
+        this.#queue.placeOf(fence, this.#core, options),
+      );
+      if (place === undefined) continue;
+      const { isQueued, ahead, revision } = place;
+      if (!isQueued) return undefined;
+      if (ahead === undefined) return revision;
       this.#isWaiting = true;
       // Wait until the client directly ahead of this one leaves the queue. The loop then reads the queue again, because the
       // lock may still be taken: that client may have stopped waiting without ever holding the lock.
-      await this.#step(lease.lost, ({ signal }) =>
-        this.#queue.awaitDeletion(records[at - 1]!.key, revision, signal),
-      );
+      await this.#step(lease.lost, ({ signal }) => this.#queue.awaitDeletion(ahead, revision, signal));
     }
     return undefined;
   }
@@ -211,8 +211,8 @@ export class Acquisition {
     const signal = state.lost;
     for (let isFirst = true; !signal.aborted; isFirst = false) {
       try {
-        const queue = isFirst ? undefined : await this.#queue.read({ signal });
-        if (queue === undefined || queue.records[0]?.created === fence)
+        const queue = isFirst ? undefined : await this.#queue.placeOf(fence, this.#core, { signal });
+        if (queue === undefined || queue.isQueued)
           await this.#queue.awaitDeletion(key, queue?.revision ?? revision, signal);
         state.end("LeaseLost", "it was revoked or has expired, or the key of its lock was deleted");
       } catch (error) {

@@ -6,18 +6,38 @@
  * The queue is ordered by creation revision, and the oldest key holds the lock. After a client has released the lock, it may
  * use the same key again with a new lease (spare-keys.ts). The key then still contains the id of the old lease.
  */
-import { type Bytes, concatBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import { rangeOfPrefix } from "../../kv/key-range.ts";
+import { queryOf } from "../../kv/query.ts";
+import { decodeTransactionResult } from "../../kv/transaction/transaction-result.ts";
+import { type Bytes, concatBytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
+import type { ByteReader } from "../../lib/codec.ts";
+import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
-import { isLeaseId } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { CallOptions } from "../call-options.ts";
+import type { ClientCore } from "../client-core.ts";
 import type { KeyClient } from "../key-client.ts";
 import { hasCode } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
+import { changeOf } from "../writes/change.ts";
+import { transactionOf } from "../writes/compound-writes.ts";
 
 export type QueueClient = Pick<KeyClient, "scan"> & { watch(options: WatchOptions): Watch };
+
+export interface QueuePlace {
+  readonly revision: number;
+  readonly isQueued: boolean;
+  /** Undefined for the holder of the lock. */
+  readonly ahead: Bytes | undefined;
+}
+
+/** Keys of the queue, the newest first. */
+interface QueueRows {
+  readonly revision: number;
+  readonly rows: readonly { readonly key: Bytes; readonly created: number }[];
+}
 
 export class LockQueue {
   readonly name: Bytes;
@@ -37,12 +57,12 @@ export class LockQueue {
   }
 
   /**
-   * Whether `key` is one of this lock's keys, which consist of `prefix` and a lease id. The caller must have checked that
-   * `key` begins with `prefix`. The prefix alone is not enough: the lock "a" has the prefix "a/", but the keys of the lock
-   * "a/b" also begin with it.
+   * Whether `key` is one of this lock's keys, which consist of `prefix` and a lease id; etcd's clients omit its leading
+   * zeros. The caller must have checked that `key` begins with `prefix`. The prefix alone is not enough: the lock "a" has
+   * the prefix "a/", but the keys of the lock "a/b" also begin with it.
    */
   has(key: Bytes): boolean {
-    return isLeaseId(fromUtf8(key.subarray(this.prefix.length)));
+    return /^[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(this.prefix.length)));
   }
 
   /**
@@ -54,6 +74,46 @@ export class LockQueue {
     const records: ScannedRecord[] = [];
     for await (const record of scan) if (this.has(record.key)) records.push(record);
     return { records: records.sort((a, b) => a.created - b.created), revision: scan.revision! };
+  }
+
+  /**
+   * Finds the key that was created at the revision `fence`, and the key directly ahead of it. From level 5 on the servers
+   * search, so the answer does not grow with the queue.
+   */
+  async placeOf(fence: number, core: ClientCore, options: CallOptions): Promise<QueuePlace> {
+    const { rows, revision } = await core.withNewest(async (isNewest) => {
+      const found = isNewest ? await this.#newestUpTo(fence, core, options) : undefined;
+      if (found !== undefined) return found;
+      const { records, revision } = await this.read(options);
+      return { revision, rows: records.filter(({ created }) => created <= fence).reverse() };
+    });
+    return { revision, isQueued: rows[0]?.created === fence, ahead: rows[1]?.key };
+  }
+
+  /** Returns at least two keys of the queue if there are so many. Undefined if the servers have not kept their answer. */
+  async #newestUpTo(fence: number, core: ClientCore, options: CallOptions): Promise<QueueRows | undefined> {
+    const fields = { reads: "heads", sortBy: "created", isDescending: true, createdMax: fence } as const;
+    // The keys of nested locks have the same prefix, and may fill the limit.
+    for (let limit = 2; ; limit *= 8) {
+      const query = queryOf(rangeOfPrefix(this.prefix), { ...fields, limit });
+      const transaction = transactionOf([], [{ type: "query", query }]);
+      const read = (payload: ByteReader, { revision }: AnswerHead) => {
+        const { rows, hasMore } = decodeTransactionResult(payload, transaction).results[0]!;
+        const own = rows!.filter(({ key }) => this.has(key));
+        return {
+          revision,
+          hasMore,
+          rows: own.map(({ key, record }) => ({ key: copyBytes(key), created: record!.created })),
+        };
+      };
+      try {
+        const found = await core.send("read the queue of the lock", changeOf(transaction), read, options);
+        if (found.rows.length >= 2 || found.hasMore !== true) return found;
+      } catch (error) {
+        if (hasCode(error, "ErrResultGone") || hasCode(error, "ErrTooMuch")) return undefined;
+        throw error;
+      }
+    }
   }
 
   /** Waits for a deletion of `key` at a revision above `revision`. The deletion may have happened before this call. */

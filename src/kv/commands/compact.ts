@@ -2,10 +2,12 @@
  * The encoded body of a `compact` command, and the payload of its result:
  *
  *     compact := revision varint            0 stands for the present revision
- *     payload := revision varint            the oldest revision that can be read now
+ *     payload := revision varint, [1]       the oldest revision that can be read now; from level 5 on, 1 if it was so before
  */
+
 import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
+import { wideLevel } from "../level.ts";
 import type { Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import type { State } from "../state.ts";
@@ -39,10 +41,12 @@ export function checkCompact(reader: ByteReader): void {
 export function executeCompact(state: State, command: CompactCommand): Result {
   const revision = command.revision === 0 ? state.revision : command.revision;
   const isPossible = revision >= state.compactRevision && revision <= state.revision;
+  const isRepeated = revision === state.compactRevision && state.level >= wideLevel;
   if (isPossible) raiseCompactRevision(state, revision);
   const status: Status = isPossible ? "OK" : "ErrRevision";
   const payload = new ByteWriter(8);
   payload.varint(state.compactRevision);
+  if (isRepeated) payload.u8(1);
   return { status, revision: state.revision, payload: payload.take() };
 }
 

@@ -16,7 +16,7 @@
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import type { Execution } from "../execution.ts";
+import type { Execution, Steps } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
 import { leaseIdBytes } from "../lease/lease-rows.ts";
 import type { Result } from "../result.ts";
@@ -72,6 +72,7 @@ export function decodeRenewals(reader: ByteReader): Renewal[] {
  */
 export class RenewExecution implements Execution {
   readonly readBytes = 0;
+  readonly isLarge = false;
   finishSteps = 0;
   readonly #state: State;
   readonly #renewals: readonly Renewal[];
@@ -85,7 +86,8 @@ export class RenewExecution implements Execution {
     return true;
   }
 
-  finish(): Result {
+  // biome-ignore lint/correctness/useYield: all renewals of a command fit into one step.
+  *finish(): Steps<Result> {
     const { leases, users, usersListener, clockMs, revision } = this.#state;
     const payload = new ByteWriter();
     const overdue = Overdue.at(this.#state, clockMs);

@@ -1,16 +1,26 @@
 /** A command that runs one transaction. ../transaction/transaction.ts describes the encoding. */
 
 import type { Bytes } from "../../lib/bytes.ts";
-import type { ByteReader, ByteWriter } from "../../lib/codec.ts";
+import { type ByteReader, ByteWriter } from "../../lib/codec.ts";
 import { CommandHead } from "../command-head.ts";
-import { type Execution, type OnChange, stepBytes } from "../execution.ts";
+import { type Execution, type OnChange, type Steps, stepBytes, writtenAtOnceMax } from "../execution.ts";
 import { Overdue } from "../expiry/overdue.ts";
+import { endless } from "../key-record.ts";
+import { userKey } from "../keys.ts";
 import { historyLevel, wideLevel } from "../level.ts";
 import { plainResult, type Result } from "../result.ts";
 import type { Status } from "../result-status.ts";
 import { type State, wallMsAt } from "../state.ts";
-import { leasesMax, readerLeasesMax } from "../state-limits.ts";
-import type { Change } from "../transaction/change-buffer.ts";
+import {
+  leaseKeyBytesMax,
+  leaseKeysMax,
+  leasesMax,
+  readerLeasesMax,
+  wideLeaseKeyBytesMax,
+  wideLeaseKeysMax,
+} from "../state-limits.ts";
+import type { Change, ChangeBuffer } from "../transaction/change-buffer.ts";
+import type { LeaseLimits } from "../transaction/lease-changes.ts";
 import { decodeTransaction, encodeTransaction, type Transaction } from "../transaction/transaction.ts";
 import { type Circumstances, TransactionSteps } from "../transaction/transaction-steps.ts";
 
@@ -28,6 +38,10 @@ export function encodeTransactionCommand(writer: ByteWriter, command: Transactio
   encodeTransaction(writer, command.transaction);
 }
 
+const firstLimits: LeaseLimits = { leases: leasesMax, keys: leaseKeysMax, keyBytes: leaseKeyBytesMax };
+const wideLimits: LeaseLimits = { leases: leasesMax, keys: wideLeaseKeysMax, keyBytes: wideLeaseKeyBytesMax };
+const readerLimits: LeaseLimits = { ...wideLimits, leases: readerLeasesMax };
+
 /** A transaction that is being applied. */
 export class TransactionExecution implements Execution {
   readonly #state: State;
@@ -41,12 +55,11 @@ export class TransactionExecution implements Execution {
     const { transaction, timeMs } = command;
     this.#state = state;
     this.#transaction = transaction;
-    const isReader =
-      state.level >= wideLevel && state.users.meta.isEnabled && !state.users.rightsOf(command).mayWriteAny;
+    const isReader = state.users.meta.isEnabled && !state.users.rightsOf(command).mayWriteAny;
     this.#circumstances = {
       wallMs: wallMsAt(state, timeMs),
       revision: state.revision + 1,
-      leasesMax: isReader ? readerLeasesMax : leasesMax,
+      leaseLimits: state.level < wideLevel ? firstLimits : isReader ? readerLimits : wideLimits,
       overdue: Overdue.at(state, timeMs),
     };
     this.#steps = new TransactionSteps(state, this.#circumstances);
@@ -79,17 +92,28 @@ export class TransactionExecution implements Execution {
     return this.#steps.changedBytes / stepBytes;
   }
 
-  finish(changed: OnChange): Result {
+  get isLarge(): boolean {
+    const { clearances } = this.#steps.buffer;
+    const overdue = this.#circumstances.overdue?.count ?? 0;
+    return clearances.reduce((sum, { count }) => sum + count, overdue) > writtenAtOnceMax;
+  }
+
+  *finish(changed: OnChange): Steps<Result> {
     const state = this.#state;
     const status = this.#status!;
-    this.#circumstances.overdue?.end(changed);
+    const { buffer, leases, wantedRevision } = this.#steps;
+    const { overdue } = this.#circumstances;
+    if (overdue !== undefined) yield* overdue.end(changed);
+    if (status === "ErrRevision")
+      return { status, revision: state.revision, payload: varintOf(wantedRevision) };
     if (status !== "OK") return plainResult(status, state.revision);
-    const changes = this.#steps.buffer.write(changed);
-    if (changes.length > 0) state.revision++;
-    this.#steps.leases.writeGrants(state.clockMs, state.revision);
+    const changes = buffer.write(changed);
+    if (changes.length > 0 || buffer.clearances.length > 0) state.revision++;
+    leases.writeGrants(state.clockMs, state.revision);
     noteLifetimes(state, changes);
-    this.#steps.leases.writeRevocations(state.revision);
-    if (state.level >= historyLevel) noteChanges(state, changes);
+    if (buffer.clearances.length > 0) yield* writeWithClearances(state, buffer, changes, changed);
+    else if (state.level >= historyLevel) noteChanges(state, changes);
+    leases.writeRevocations(state.revision);
     return { status, revision: state.revision, payload: payloadOf(this.#steps) };
   }
 
@@ -125,4 +149,48 @@ function noteChanges({ events, revision }: State, changes: readonly Change[]): v
     const kind = value === undefined ? "delete" : "put";
     events.add(revision, kind, userKey, value?.length ?? 0, at === changes.length - 1);
   }
+}
+
+/** Deletes the keys of the clearances, and appends their events and those of `changes` in the order of the operations. */
+function* writeWithClearances(
+  { store, leases, events, revision }: State,
+  buffer: ChangeBuffer,
+  changes: readonly Change[],
+  changed: OnChange,
+): Steps<void> {
+  // An event is appended when the next one is known, because the last one is marked.
+  let last: Pick<Change, "userKey" | "value"> | undefined;
+  const append = (next: typeof last): void => {
+    if (last !== undefined)
+      events.add(
+        revision,
+        last.value === undefined ? "delete" : "put",
+        last.userKey,
+        last.value?.length ?? 0,
+        next === undefined,
+      );
+    last = next;
+  };
+  for (const part of [...changes, ...buffer.clearances].sort((one, other) => one.order - other.order)) {
+    if (!("keys" in part)) {
+      append(part);
+      continue;
+    }
+    for (const key of part.keys()) {
+      yield;
+      if (key === undefined || buffer.changedLifetime(key) !== undefined) continue;
+      const stored = userKey(key);
+      store.delete(stored, revision);
+      leases.detach(key, revision);
+      changed(stored, undefined, endless);
+      append({ userKey: key, value: undefined });
+    }
+  }
+  append(undefined);
+}
+
+function varintOf(number: number): Bytes {
+  const writer = new ByteWriter(8);
+  writer.varint(number);
+  return writer.copy();
 }

@@ -1,6 +1,6 @@
 import { type Bytes, copyBytes, emptyBytes } from "../../lib/bytes.ts";
 import type { ExpireCommand } from "../commands/expire.ts";
-import { type Execution, type OnChange, stepBytes } from "../execution.ts";
+import { type Execution, type OnChange, type Steps, stepBytes } from "../execution.ts";
 import { expiryPrefix, userKey } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
 import type { Result } from "../result.ts";
@@ -19,6 +19,7 @@ export class ExpireExecution implements Execution {
   finishSteps = 0;
   readonly #state: State;
   readonly #count: number;
+  readonly #timeMs: number;
   readonly #upToMs: number;
   /**
    * The maximum number of rows of the expiry index (keys with a time to live) that this command processes. Keys and leases
@@ -42,6 +43,7 @@ export class ExpireExecution implements Execution {
   constructor(state: State, { timeMs, upToMs, count }: ExpireCommand) {
     this.#state = state;
     this.#count = count;
+    this.#timeMs = timeMs;
     this.#upToMs = Math.min(upToMs, wallMsAt(state, timeMs));
     this.#rowsMax = this.#isLeaseDue(timeMs) ? Math.floor(count / 2) : count;
     this.#nextRow = state.expiries.walkFrom;
@@ -66,7 +68,13 @@ export class ExpireExecution implements Execution {
     return false;
   }
 
-  finish(changed: OnChange): Result {
+  /** The last lease may exceed the count by all its keys. */
+  get isLarge(): boolean {
+    const { leases, clockMs } = this.#state;
+    return leases.hasLargeDue(Math.max(clockMs, this.#timeMs));
+  }
+
+  *finish(changed: OnChange): Steps<Result> {
     const state = this.#state;
     const { expiries } = state;
     for (const row of this.#rows) expiries.remove(row, state.revision);
@@ -74,8 +82,8 @@ export class ExpireExecution implements Execution {
     for (const { key, expires } of this.#early) expiries.add(key, expires, 0, state.revision);
     const keys = [...this.#expired.values()];
     for (const key of keys) state.leases.detach(key, state.revision);
-    this.#endLeases(keys);
-    deleteExpired(state, keys, changed);
+    yield* this.#endLeases(keys);
+    yield* deleteExpired(state, keys, changed);
     const hasMore = expiries.firstMs <= this.#upToMs || this.#isLeaseDue(state.clockMs);
     return { status: "OK", revision: state.revision, payload: Uint8Array.of(Number(hasMore)) };
   }
@@ -101,14 +109,14 @@ export class ExpireExecution implements Execution {
   }
 
   /** Removes expired leases, earliest first, up to the command's work limit. Appends all their keys to `keys`. */
-  #endLeases(keys: Bytes[]): void {
+  *#endLeases(keys: Bytes[]): Steps<void> {
     const { leases, clockMs } = this.#state;
     let [count, bytes] = [this.#rows.length, 0];
     while (count < this.#count && bytes < expireBytesMax && this.#isLeaseDue(clockMs)) {
       const { id, keyCount, keyBytes } = leases.first!;
       count += Math.max(1, keyCount);
       bytes += keyBytes;
-      endLease(this.#state, id, keys);
+      yield* endLease(this.#state, id, keys);
     }
     this.finishSteps = count + bytes / stepBytes;
   }

@@ -6,8 +6,8 @@
  * The key expires at the wall time `timeMs`, or less than `2 ** spanBits` ms later.
  * Example: 74 000000000000012C 61 -> 04 says that "a" expires at 300 to 315 ms.
  *
- * A row may be outdated, because later puts and deletes leave it in place until the command `sweep` removes it. The key's own
- * record has the true expiry time.
+ * A row may be outdated, because later puts and deletes leave it in place until the command `sweep` removes it. The key's
+ * own record has the true expiry time.
  */
 import { hashKey } from "../../leveldb/key-hash.ts";
 import { type Bytes, compareBytes, emptyBytes } from "../../lib/bytes.ts";

@@ -1,5 +1,5 @@
 import type { Bytes } from "../../lib/bytes.ts";
-import type { OnChange } from "../execution.ts";
+import type { OnChange, Steps } from "../execution.ts";
 import { endless } from "../key-record.ts";
 import { userKey, userKeysEnd } from "../keys.ts";
 import { nameOf } from "../lease/lease-table.ts";
@@ -84,13 +84,18 @@ export class Overdue {
     return this.#keys.size > 0 || [...this.#leases].some((id) => this.#state.leases.get(id)!.keyCount > 0);
   }
 
+  /** How many keys and leases it has met, with the keys of these leases. */
+  get count(): number {
+    return this.#count;
+  }
+
   /** Ends the remembered keys and leases, in a revision of their own. */
-  end(changed: OnChange): void {
+  *end(changed: OnChange): Steps<void> {
     const state = this.#state;
     const keys = [...this.#keys.values()];
     for (const key of keys) state.leases.detach(key, state.revision);
-    for (const id of this.#leases) endLease(state, id, keys);
-    deleteExpired(state, keys, changed);
+    for (const id of this.#leases) yield* endLease(state, id, keys);
+    yield* deleteExpired(state, keys, changed);
   }
 
   #spend(count: number, bytes: number): boolean {
@@ -102,22 +107,26 @@ export class Overdue {
 }
 
 /** Removes a lease, and appends its keys to `keys`. The caller deletes them. */
-export function endLease({ leases, revision }: State, id: string, keys: Bytes[]): void {
+export function* endLease({ leases, revision }: State, id: string, keys: Bytes[]): Steps<void> {
   for (const key of leases.keysOf(id)) {
     leases.detach(key, revision);
     keys.push(key);
+    yield;
   }
   leases.remove(id, revision);
 }
 
 /** Deletes keys in one new revision, with the event `expired`. They must have left their leases. */
-export function deleteExpired(state: State, keys: readonly Bytes[], changed: OnChange): void {
+export function* deleteExpired(state: State, keys: readonly Bytes[], changed: OnChange): Steps<void> {
   if (keys.length > 0) state.revision++;
   for (const key of keys) {
     const stored = userKey(key);
     state.store.delete(stored, state.revision);
     changed(stored, undefined, endless);
+    yield;
   }
-  for (let at = 0; at < keys.length; at++)
+  for (let at = 0; at < keys.length; at++) {
     state.events.add(state.revision, "expired", keys[at]!, 0, at === keys.length - 1);
+    yield;
+  }
 }

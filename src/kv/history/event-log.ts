@@ -53,9 +53,9 @@ export interface HistoryListener {
   /** Called just before the history older than `revision` is discarded. */
   compacting(revision: number): void;
   /**
-   * Called after a Raft snapshot has replaced the store's content. `oldRevision` is the revision before that. `changed` is
-   * not called for the revisions between `oldRevision` and the snapshot, so the listener must read their events from the
-   * store.
+   * Called after a Raft snapshot has replaced the store's content, or a large command has ended. `oldRevision` is the
+   * revision before that. `changed` is not called for the revisions since then, so the listener must read their events from
+   * the store.
    */
   replaced(oldRevision: number): void;
 }
@@ -194,10 +194,10 @@ export class EventLog {
   }
 
   /**
-   * Yields the events of the revisions from `first` to `last`. `last` must be the current revision. Events added during the
+   * Yields the events of the revisions from `first` to `last`. `last` must be the last complete one. Events added during the
    * iteration are not included. Throws a KvraftError (CORRUPTION) when the events of a revision are missing.
    */
-  between(first: number, last: number): Generator<Event, void, undefined> {
+  between(first: RowPlace, last: number): Generator<Event, void, undefined> {
     const open = this.#row.length === 0 ? undefined : { place: this.#place, row: this.#row.copy() };
     return eventsFrom(newEventIterator(this.#store), open, first, last);
   }

@@ -22,6 +22,8 @@ export interface Event {
   readonly key: Bytes;
   /** Whether this is the last event of its revision. */
   readonly isLast: boolean;
+  /** The `RowPlace.part` of the event's row. */
+  readonly part: number;
 }
 
 /** A batch of encoded events that is stored as one row. event-row.ts describes the format. */
@@ -60,8 +62,8 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
 }
 
 /**
- * Yields all events from the revision `from` on, and closes `iterator`. Throws a KvraftError (CORRUPTION) if the events have
- * a gap, or end before the revision `to`.
+ * Yields all events from `place` up to the revision `to`, and closes `iterator`. Throws a KvraftError (CORRUPTION) if the
+ * events have a gap, or end before the revision `to`.
  *
  * Events are stored in batches, one batch per row of the store. `open` is the newest row, which is still being filled in
  * memory. The store's copy of that row is ignored.
@@ -69,14 +71,16 @@ export function rowOf(iterator: StoreIterator, revision: number): (RowPlace & Ro
 export function* eventsFrom(
   iterator: StoreIterator,
   open: EventRow | undefined,
-  from: number,
+  place: RowPlace,
   to: number,
 ): Generator<Event, void, undefined> {
   try {
+    const from = place.revision;
     let wanted = from;
-    for (const row of rowsFrom(iterator, open, from))
+    for (const row of rowsFrom(iterator, open, place))
       for (const event of eventsIn(row)) {
         if (event.revision < from) continue;
+        if (wanted > to) return;
         if (event.revision !== wanted) throw missing(wanted);
         if (event.isLast) wanted++;
         yield event;
@@ -97,9 +101,10 @@ function missing(revision: number): DecodeError {
 const eventsEnd = eventRowKey({ revision: Number.MAX_SAFE_INTEGER, part: 0 });
 const eventsStart = eventRowKey({ revision: 0, part: 0 });
 
-function* rowsFrom(iterator: StoreIterator, open: EventRow | undefined, from: number): Generator<EventRow> {
+function* rowsFrom(iterator: StoreIterator, open: EventRow | undefined, from: RowPlace): Generator<EventRow> {
   const openKey = open === undefined ? eventsEnd : eventRowKey(open.place);
-  seekRow(iterator, from);
+  if (from.part === 0) seekRow(iterator, from.revision);
+  else iterator.seek(eventRowKey(from));
   for (let found = rowAt(iterator); found !== undefined; found = rowAt(iterator)) {
     if (compareBytes(iterator.key(), openKey) >= 0) break;
     yield found;
@@ -116,7 +121,7 @@ function* eventsIn({ place, row }: EventRow): Generator<Event> {
     const kind = eventKinds[number & ~lastFlag];
     if (kind === undefined) throw new DecodeError(`an event has the unknown kind ${number}`);
     const isLast = number >= lastFlag;
-    yield { revision, kind, key: reader.bytes(), isLast };
+    yield { revision, kind, key: reader.bytes(), isLast, part: place.part };
     if (isLast) revision++;
   }
 }

@@ -43,6 +43,10 @@ export interface Selection {
   readonly kinds: readonly EventKind[];
   /** Whether each event includes the key's record from before the change. */
   readonly withPrevious: boolean;
+  /**
+   * Whether an event comes without its previous record when that is compacted. Otherwise the watch ends with ErrCompacted.
+   */
+  readonly mayLackPrevious?: boolean;
 }
 
 export type WatchOrder =

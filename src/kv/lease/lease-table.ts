@@ -1,6 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { type Bytes, emptyBytes } from "../../lib/bytes.ts";
 import { DecodeError } from "../../lib/codec.ts";
+import { writtenAtOnceMax } from "../execution.ts";
 import { attachedPrefix, leasePrefix } from "../keys.ts";
 import { attachedOverheadBytes } from "../state-limits.ts";
 import type { Store, StoreIterator } from "../store.ts";
@@ -61,6 +62,7 @@ export class LeaseTable {
   readonly #store: Store;
   readonly #byId = new Map<string, HeldLease>();
   readonly #byKey = new Map<string, HeldLease>();
+  readonly #large = new Set<HeldLease>();
   readonly #pinned = new Set<string>();
   /** A Bloom filter of the keys that have a lease. It lets most puts skip the slower lookup in `#byKey`. */
   #filter = new KeyFilter();
@@ -83,6 +85,12 @@ export class LeaseTable {
   /** The lease with the earliest deadline. */
   get first(): Lease | undefined {
     return this.#deadlines.first;
+  }
+
+  /** Whether a lease is due at `timeMs` that has too many keys to delete them in one step. */
+  hasLargeDue(timeMs: number): boolean {
+    for (const { deadlineMs } of this.#large) if (deadlineMs <= timeMs) return true;
+    return false;
   }
 
   get(id: string): Lease | undefined {
@@ -129,6 +137,7 @@ export class LeaseTable {
     this.#byId.clear();
     this.#byKey.clear();
     this.#pinned.clear();
+    this.#large.clear();
     this.#filter = new KeyFilter();
     this.#deadlines = new DeadlineHeap();
     this.#attachedBytes = 0;
@@ -198,6 +207,7 @@ export class LeaseTable {
     this.#pinned.delete(name);
     this.#filter.count(key, -1);
     lease.keys!.delete(name);
+    if (lease.keyCount === writtenAtOnceMax) this.#large.delete(lease);
     countOutside(lease, key, -1);
     lease.keyBytes -= attachedBytesOf(key);
     this.#attachedBytes -= attachedBytesOf(key);
@@ -218,6 +228,7 @@ export class LeaseTable {
     this.#filter.count(key, 1);
     lease.keys ??= new Set();
     lease.keys.add(name);
+    if (lease.keyCount > writtenAtOnceMax) this.#large.add(lease);
     countOutside(lease, key, 1);
     lease.keyBytes += attachedBytesOf(key);
     this.#attachedBytes += attachedBytesOf(key);

@@ -32,6 +32,29 @@ export interface Change {
 }
 
 /**
+ * The deletion of many stored keys, which the buffer does not list one by one. It leaves alone the keys that have a
+ * `Change`.
+ */
+export interface Clearance {
+  has(key: Bytes): boolean;
+  /** Yields the keys in order, from the store as it is then. Undefined is a chance to pause. */
+  keys(): Iterable<Bytes | undefined>;
+  readonly count: number;
+  /** Its position among the changes. */
+  readonly order: number;
+}
+
+/** What a `ChangeBuffer` needs from its transaction. */
+export interface BufferOwner {
+  /** Lets scans skip key ranges that hold only tombstones. All buffers of one transaction share it. */
+  readonly deletedParts: DeletedParts;
+  /** Called when a scan passes a key that the buffer has deleted, by a change or by a clearance, to count that work. */
+  passed(by: "change" | "clearance"): void;
+  /** A stored key for which this is true counts as missing. */
+  isOverdue(key: Bytes): boolean;
+}
+
+/**
  * One entry of the undo log. `change` is the buffered change that `key` had before, which `undoTo` restores. It is undefined
  * if the transaction had not changed the key before.
  */
@@ -48,33 +71,18 @@ export class ChangeBuffer {
   readonly #store: Store;
   /** The revision that the changes will have. */
   readonly #revision: number;
-  readonly #deletedParts: DeletedParts;
-  readonly #passedDeletion: () => void;
-  readonly #isOverdue: (key: Bytes) => boolean;
+  readonly #owner: BufferOwner;
+  readonly clearances: Clearance[] = [];
   /** The changes so far, in the order of their keys. */
   readonly #changes: Change[] = [];
-  readonly #undo: Undo[] = [];
+  readonly #undo: (Undo | "clearance")[] = [];
   #readBytes = 0;
   #changesMade = 0;
 
-  /**
-   * `deletedParts` lets scans skip key ranges that hold only tombstones. All buffers of one transaction may share it.
-   *
-   * `passedDeletion` is called each time a scan skips a key that this buffer has deleted, so that the transaction can count
-   * that work. A stored key for which `isOverdue` is true counts as missing.
-   */
-  constructor(
-    store: Store,
-    revision: number,
-    deletedParts: DeletedParts,
-    passedDeletion: () => void,
-    isOverdue: (key: Bytes) => boolean,
-  ) {
-    this.#isOverdue = isOverdue;
+  constructor(store: Store, revision: number, owner: BufferOwner) {
     this.#store = store;
     this.#revision = revision;
-    this.#deletedParts = deletedParts;
-    this.#passedDeletion = passedDeletion;
+    this.#owner = owner;
   }
 
   /** Bytes of the values that were read from the store. */
@@ -89,7 +97,7 @@ export class ChangeBuffer {
 
   getRecord(key: Bytes): KeyRecord | undefined {
     const change = this.#find(userKey(key));
-    if (change === undefined) return this.#readRecord(key);
+    if (change === undefined) return this.isCleared(key) ? undefined : this.#readRecord(key);
     if (change.value === undefined) return undefined;
     const older = change.isNewLife ? undefined : this.#readRecord(key);
     return {
@@ -110,9 +118,11 @@ export class ChangeBuffer {
   put(key: Bytes, value: Bytes, lifetime: HeldLifetime): void {
     const stored = userKey(key);
     const before = this.#find(stored);
-    const isNewLife = before !== undefined && (before.value === undefined || before.isNewLife);
+    const wasCleared = before === undefined && this.isCleared(key) && this.#isStored(key);
+    const isNewLife =
+      wasCleared || (before !== undefined && (before.value === undefined || before.isNewLife));
     this.#become(
-      { key: stored, userKey: key, value, lifetime, isNewLife, isStored: before?.isStored },
+      { key: stored, userKey: key, value, lifetime, isNewLife, isStored: wasCleared || before?.isStored },
       before,
     );
   }
@@ -123,11 +133,23 @@ export class ChangeBuffer {
     const before = this.#find(stored);
     // Find out whether the key existed before this transaction. The caller guarantees that it exists now. So if the
     // transaction has not changed it yet (`before` is undefined), it must be in the store, and no lookup is needed.
-    const isStored = before === undefined || (before.isStored ?? this.#read(key) !== undefined);
+    const isStored =
+      before === undefined ||
+      (before.isStored ?? (this.isCleared(key) ? this.#isStored(key) : this.#read(key) !== undefined));
     this.#become(
       { key: stored, userKey: key, value: undefined, lifetime: endless, isNewLife: false, isStored },
       before,
     );
+  }
+
+  clear(clearance: Omit<Clearance, "order">): void {
+    this.clearances.push({ ...clearance, order: ++this.#changesMade });
+    this.#undo.push("clearance");
+  }
+
+  /** Whether a clearance covers the key. A `Change` of the key takes precedence. */
+  isCleared(key: Bytes): boolean {
+    return this.clearances.length > 0 && this.clearances.some((clearance) => clearance.has(key));
   }
 
   /** The number of changes so far. Pass it to `undoTo` to roll back all later changes. */
@@ -138,7 +160,12 @@ export class ChangeBuffer {
   /** Keeps the first `mark` changes, and rolls back all later ones. */
   undoTo(mark: number): void {
     while (this.#undo.length > mark) {
-      const { key, change } = this.#undo.pop()!;
+      const undo = this.#undo.pop()!;
+      if (undo === "clearance") {
+        this.clearances.pop();
+        continue;
+      }
+      const { key, change } = undo;
       const at = this.#placeOf(key);
       if (change === undefined) this.#changes.splice(at, 1);
       else this.#changes[at] = change;
@@ -152,7 +179,7 @@ export class ChangeBuffer {
   *keysIn(range: KeyRange): IterableIterator<Bytes | undefined> {
     const end = range.end === undefined ? userKeysEnd : userKey(range.end);
     const start = userKey(range.start);
-    const inStore = new StoredKeys(this.#store, start, this.#deletedParts);
+    const inStore = new StoredKeys(this.#store, start, this.#owner.deletedParts);
     try {
       let at = this.#placeOf(start);
       for (;;) {
@@ -163,9 +190,9 @@ export class ChangeBuffer {
         if (compareBytes(key, end) >= 0) return;
         const isLive =
           order < 0
-            ? !inStore.isDeleted && !this.#isOverdue(key.subarray(1))
+            ? !inStore.isDeleted && this.#isShown(key.subarray(1))
             : this.#changes[at]!.value !== undefined;
-        if (order >= 0 && !isLive) this.#passedDeletion();
+        if (order >= 0 && !isLive) this.#owner.passed("change");
         if (order <= 0) inStore.next();
         yield isLive ? key.subarray(1) : undefined;
         // Find the position again: during the `yield`, the caller may have inserted this key into `#changes`.
@@ -196,14 +223,25 @@ export class ChangeBuffer {
     return written.sort((one, other) => one.order - other.order);
   }
 
+  #isShown(key: Bytes): boolean {
+    if (!this.isCleared(key)) return !this.#owner.isOverdue(key);
+    this.#owner.passed("clearance");
+    return false;
+  }
+
+  #isStored(key: Bytes): boolean {
+    return !this.#owner.isOverdue(key) && this.#store.get(userKey(key)) !== undefined;
+  }
+
   #read(key: Bytes): Bytes | undefined {
-    const value = this.#isOverdue(key) ? undefined : this.#store.get(userKey(key));
+    const value =
+      this.isCleared(key) || this.#owner.isOverdue(key) ? undefined : this.#store.get(userKey(key));
     if (value !== undefined) this.#readBytes += value.length;
     return value;
   }
 
   #readRecord(key: Bytes): KeyRecord | undefined {
-    const record = this.#isOverdue(key) ? undefined : this.#store.getRecord(userKey(key));
+    const record = this.#owner.isOverdue(key) ? undefined : this.#store.getRecord(userKey(key));
     if (record !== undefined) this.#readBytes += record.value.length;
     return record;
   }

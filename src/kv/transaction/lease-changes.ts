@@ -1,7 +1,7 @@
 import { type Bytes, compareBytes } from "../../lib/bytes.ts";
 import { attachedBytesOf, type LeaseTable } from "../lease/lease-table.ts";
 import type { Status } from "../result-status.ts";
-import { attachedBytesMax, leaseKeyBytesMax, leaseKeysMax } from "../state-limits.ts";
+import { attachedBytesMax } from "../state-limits.ts";
 
 /** The state of a lease, including the pending changes of the running transaction. */
 interface ChangedLease {
@@ -19,6 +19,13 @@ interface AddedKey {
   readonly earlier: AddedKey | undefined;
 }
 
+/** The most leases, and the most keys and bytes of keys for one lease. */
+export interface LeaseLimits {
+  readonly leases: number;
+  readonly keys: number;
+  readonly keyBytes: number;
+}
+
 const missing: ChangedLease = { exists: false, grantedMs: 0, keyCount: 0, keyBytes: 0, added: undefined };
 
 /**
@@ -27,16 +34,16 @@ const missing: ChangedLease = { exists: false, grantedMs: 0, keyCount: 0, keyByt
  */
 export class LeaseChanges {
   readonly #table: LeaseTable;
-  readonly #leasesMax: number;
+  readonly #limits: LeaseLimits;
   readonly #isOverdue: (id: string) => boolean;
   readonly #changed = new Map<string, ChangedLease>();
   readonly #undo: { readonly id: string; readonly before: ChangedLease }[] = [];
   #leaseCount: number;
   #attachedBytes: number;
 
-  /** `leasesMax` limits the grants. A stored lease for which `isOverdue` is true counts as missing. */
-  constructor(table: LeaseTable, leasesMax: number, isOverdue: (id: string) => boolean) {
-    this.#leasesMax = leasesMax;
+  /** A stored lease for which `isOverdue` is true counts as missing. */
+  constructor(table: LeaseTable, limits: LeaseLimits, isOverdue: (id: string) => boolean) {
+    this.#limits = limits;
     this.#isOverdue = isOverdue;
     this.#table = table;
     this.#leaseCount = table.size;
@@ -49,12 +56,12 @@ export class LeaseChanges {
 
   grant(id: string, ttlMs: number): Status {
     if (this.has(id)) return "ErrLeaseExists";
-    if (this.#leaseCount >= this.#leasesMax) return "ErrLeaseLimit";
+    if (this.#leaseCount >= this.#limits.leases) return "ErrLeaseLimit";
     this.#change(id, { ...missing, exists: true, grantedMs: ttlMs });
     return "OK";
   }
 
-  /** Marks a lease as revoked. The caller must have detached all its keys. */
+  /** Marks a lease as revoked. The caller deletes its keys. */
   revoke(id: string): void {
     this.#change(id, missing);
   }
@@ -69,7 +76,7 @@ export class LeaseChanges {
       const lease = this.#get(to);
       if (!lease.exists) return "ErrNoLease";
       const [keyCount, keyBytes] = [lease.keyCount + 1, lease.keyBytes + bytes];
-      if (keyCount > leaseKeysMax || keyBytes > leaseKeyBytesMax) return "ErrLeaseLimit";
+      if (keyCount > this.#limits.keys || keyBytes > this.#limits.keyBytes) return "ErrLeaseLimit";
       if (from === undefined && this.#attachedBytes + bytes > attachedBytesMax) return "ErrLeaseLimit";
       this.#change(to, { ...lease, keyCount, keyBytes, added: { key, earlier: lease.added } });
     }

@@ -44,8 +44,8 @@ export interface PutOperation {
    */
   readonly lease?: string | undefined;
   /**
-   * Pins the key to `lease`: until the key is deleted, a put that names no lease leaves it attached. Locks pin their keys, so
-   * that no put can make a lock outlive its holder.
+   * Pins the key to `lease`: until the key is deleted, a put that names no lease leaves it attached. Locks pin their keys,
+   * so that no put can make a lock outlive its holder.
    */
   readonly isPinned?: boolean | undefined;
   /** When the key expires. If omitted, the put removes the key's time to live. */

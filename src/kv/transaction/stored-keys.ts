@@ -1,6 +1,7 @@
-import { type Bytes, compareBytes } from "../../lib/bytes.ts";
-import { userKeysEnd } from "../keys.ts";
-import type { Store, StoreIterator } from "../store.ts";
+import { type Bytes, compareBytes, copyBetween } from "../../lib/bytes.ts";
+import type { KeyRange } from "../key-range.ts";
+import { userKey, userKeysEnd } from "../keys.ts";
+import type { AtSequence, Store, StoreIterator } from "../store.ts";
 
 /** A key range of the store that contains only tombstones, from `start` (inclusive) to `end` (exclusive). */
 interface DeletedPart {
@@ -116,5 +117,22 @@ export class StoredKeys {
       this.#deleted.add(this.#rowStart, this.key ?? userKeysEnd);
     this.#rowStart = undefined;
     this.#rowKeys = 0;
+  }
+}
+
+/**
+ * Yields the clients' keys in a range of the store, at a revision or at the present one. Undefined stands for a tombstone.
+ */
+export function* storedKeysIn(store: Store, range: KeyRange, at?: AtSequence): Generator<Bytes | undefined> {
+  const end = range.end === undefined ? userKeysEnd : userKey(range.end);
+  const iterator = store.newIterator({ showsDeletions: true, ...at });
+  try {
+    for (iterator.seek(userKey(range.start)); iterator.valid(); iterator.next()) {
+      const row = iterator.row();
+      if (row.compareKey(end) >= 0) return;
+      yield row.isDeleted ? undefined : copyBetween(row.bytes, row.keyStart + 1, row.keyEnd);
+    }
+  } finally {
+    iterator.close();
   }
 }

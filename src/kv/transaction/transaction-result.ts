@@ -7,8 +7,9 @@
  *     answer  := record                                     get
  *              | row*, end u8                               range that reads records or only keys
  *              | count varint, end u8                       range that only counts the keys
+ *              | row*, end u8, count varint                 query; each row has a record
  *              | [previous]                                 put, delete: `previous` only with `returnsPrevious`
- *              | [row*, 0], count varint                    delete-range: the rows only with `returnsPrevious`
+ *              | [row*, 0], count varint                    delete-range, clear: the rows only with `returnsPrevious`
  *              | sum i64                                    add
  *              | nothing                                    grant
  *              | count varint                               revoke: the number of deleted keys
@@ -16,6 +17,8 @@
  *     row     := 1, key bytes, [record]                     no record if the range reads only keys
  *     end     := 0 | 2                                      2: the range has more keys than the limit of the operation
  *     previous := 0 | 1, record                             the key's old record; 0: there was no such key
+ *
+ * A transaction that fails with ErrRevision returns the revision that its query wanted, as a varint.
  */
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
@@ -81,6 +84,9 @@ function decodeAnswer(reader: ByteReader, operation: Operation): Omit<OperationR
     case "delete":
       if (!operation.returnsPrevious) return {};
       return { record: decodeMark(reader, [0, 1]) === 1 ? decodeKeyRecord(reader) : undefined };
+    case "query":
+      return { ...decodeRows(reader, true), count: reader.varint() };
+    case "clear":
     case "delete-range": {
       const { rows } = operation.returnsPrevious ? decodeRows(reader, true) : {};
       return { ...(rows === undefined ? {} : { rows }), count: reader.varint() };

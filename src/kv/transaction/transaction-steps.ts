@@ -1,23 +1,31 @@
 import { unreachable } from "../../lib/assert.ts";
 import type { Bytes } from "../../lib/bytes.ts";
 import { ByteWriter } from "../../lib/codec.ts";
+import type { Steps } from "../execution.ts";
 import type { Overdue } from "../expiry/overdue.ts";
+import { isInRange } from "../key-range.ts";
 import { encodeKeyRecord, type KeyRecord } from "../key-record.ts";
+import { userKey } from "../keys.ts";
+import { wideLevel } from "../level.ts";
+import { type Query, Selector } from "../query.ts";
 import { type Status, statusNumber } from "../result-status.ts";
 import type { State } from "../state.ts";
 import {
   changedBytesMax,
+  clearedBytesMax,
   commandTimeMsMax,
   readBytesMax,
   returnedBytesMax,
+  scannedKeysMax,
   visitedKeysMax,
 } from "../state-limits.ts";
-import { ChangeBuffer } from "./change-buffer.ts";
+import type { AtSequence } from "../store.ts";
+import { type BufferOwner, ChangeBuffer } from "./change-buffer.ts";
 import { type Comparison, isTrueFor, isValueTrue } from "./comparison.ts";
 import { addToNumber } from "./decimal-number.ts";
-import { LeaseChanges } from "./lease-changes.ts";
+import { LeaseChanges, type LeaseLimits } from "./lease-changes.ts";
 import type { Expiry } from "./put-operation.ts";
-import { DeletedParts } from "./stored-keys.ts";
+import { DeletedParts, storedKeysIn } from "./stored-keys.ts";
 import type {
   AddOperation,
   DeleteOperation,
@@ -31,9 +39,6 @@ import type {
 } from "./transaction.ts";
 import { endMark, moreMark, rowMark } from "./transaction-result.ts";
 
-/** A generator that yields about once per visited key, so that the caller can pause a long transaction. */
-type Steps<Outcome> = Generator<undefined, Outcome, undefined>;
-
 /** Thrown when a transaction exceeds a limit. Then the whole transaction fails. */
 class TooMuch extends Error {}
 
@@ -43,10 +48,13 @@ export interface Circumstances {
   readonly wallMs: number;
   /** The revision that its changes will have. */
   readonly revision: number;
-  readonly leasesMax: number;
+  readonly leaseLimits: LeaseLimits;
   /** The transaction does not see what is overdue. The caller ends it before it writes the changes. */
   readonly overdue: Overdue | undefined;
 }
+
+/** A clear or a revocation deletes this many keys one by one, and the rest as one `Clearance`. */
+const listedKeysMax = 64;
 
 const never = (): boolean => false;
 
@@ -66,18 +74,26 @@ export class TransactionSteps {
   readonly #before: ChangeBuffer;
   #visitedKeys = 0;
   #changedBytes = 0;
+  #scannedKeys = 0;
+  #clearedBytes = 0;
+  #pastBytes = 0;
+  /** The revision that a query has asked for in vain. */
+  wantedRevision = 0;
 
-  constructor(state: State, { wallMs, revision, leasesMax, overdue }: Circumstances) {
+  constructor(state: State, { wallMs, revision, leaseLimits, overdue }: Circumstances) {
     const { store } = state;
     this.#state = state;
     this.#wallMs = wallMs;
     this.#isOverdue = overdue === undefined ? never : (key) => overdue.hasKey(key);
     const isLeaseOverdue = overdue === undefined ? never : (id: string) => overdue.hasLease(id);
-    this.leases = new LeaseChanges(state.leases, leasesMax, isLeaseOverdue);
-    const deletedParts = new DeletedParts();
-    const passedDeletion = () => this.#visit();
-    this.buffer = new ChangeBuffer(store, revision, deletedParts, passedDeletion, this.#isOverdue);
-    this.#before = new ChangeBuffer(store, revision, deletedParts, passedDeletion, this.#isOverdue);
+    this.leases = new LeaseChanges(state.leases, leaseLimits, isLeaseOverdue);
+    const owner: BufferOwner = {
+      deletedParts: new DeletedParts(),
+      passed: (by) => (by === "change" ? this.#visit() : this.#scan()),
+      isOverdue: this.#isOverdue,
+    };
+    this.buffer = new ChangeBuffer(store, revision, owner);
+    this.#before = new ChangeBuffer(store, revision, owner);
   }
 
   /** Bytes of keys and values that were put and deleted so far. */
@@ -87,7 +103,7 @@ export class TransactionSteps {
 
   /** Bytes of values that were read from the store so far. */
   get readBytes(): number {
-    return this.buffer.readBytes + this.#before.readBytes;
+    return this.buffer.readBytes + this.#before.readBytes + this.#pastBytes;
   }
 
   /**
@@ -155,7 +171,8 @@ export class TransactionSteps {
     yield;
     if (operation.type === "transaction") return yield* this.#transaction(operation.transaction);
     if (operation.type === "range") return yield* this.#range(operation);
-    if (operation.type === "delete-range") return yield* this.#deleteRange(operation);
+    if (operation.type === "query") return yield* this.#query(operation.query);
+    if ("range" in operation) return yield* this.#deleteRange(operation);
     if (operation.type === "revoke") return yield* this.#revoke(operation);
     this.#visit();
     switch (operation.type) {
@@ -224,7 +241,7 @@ export class TransactionSteps {
     const changed = this.buffer.changedLifetime(key);
     if (changed !== undefined) return changed.lease;
     // Every write of a key asks for its lease. So an overdue key ends also before a put that reads nothing.
-    return this.#isOverdue(key) ? undefined : this.#state.leases.leaseOf(key);
+    return this.#isOverdue(key) || this.buffer.isCleared(key) ? undefined : this.#state.leases.leaseOf(key);
   }
 
   #isPinned(key: Bytes): boolean {
@@ -245,19 +262,30 @@ export class TransactionSteps {
   }
 
   /**
-   * Revokes a lease and deletes its keys. Each key counts towards the transaction's limit `visitedKeysMax`. The lease itself
-   * does not count: a lease may have exactly `visitedKeysMax` keys, and it must be possible to revoke such a lease.
+   * Revokes a lease and deletes its keys. The lease itself does not count as a visit: below level 5 a lease may have exactly
+   * `visitedKeysMax` keys, and it must be possible to revoke such a lease.
    */
   *#revoke({ lease }: RevokeOperation): Steps<Status> {
     if (!this.leases.has(lease)) return "ErrNoLease";
-    let count = 0;
+    const { leases, level } = this.#state;
+    const listedMax = level >= wideLevel ? listedKeysMax : Number.POSITIVE_INFINITY;
+    let [count, cleared] = [0, 0];
     for (const key of this.leases.keysEverOf(lease)) {
       yield;
-      this.#visit();
+      const isListed = count < listedMax || this.buffer.changedLifetime(key) !== undefined;
+      if (isListed) this.#visit();
+      else this.#scan(key);
       if (this.#leaseOf(key) !== lease) continue;
-      this.#remove(key);
+      if (isListed) this.#remove(key);
+      else cleared++;
       count++;
     }
+    if (cleared > 0)
+      this.buffer.clear({
+        count: cleared,
+        has: (key) => leases.leaseOf(key) === lease,
+        keys: () => leases.keysOf(lease),
+      });
     this.leases.revoke(lease);
     this.payload.varint(count);
     return "OK";
@@ -299,17 +327,60 @@ export class TransactionSteps {
     return "OK";
   }
 
-  *#deleteRange({ range, returnsPrevious }: DeleteRangeOperation): Steps<Status> {
+  *#query(query: Query): Steps<Status> {
+    const { range, revision } = query;
+    const { store, revision: present, compactRevision } = this.#state;
+    if (revision > present || (revision > 0 && revision < compactRevision)) {
+      this.wantedRevision = revision;
+      return "ErrRevision";
+    }
+    const at = revision === 0 ? undefined : { sequence: revision };
+    const selector = new Selector(query);
+    for (const key of at === undefined ? this.buffer.keysIn(range) : storedKeysIn(store, range, at)) {
+      yield;
+      if (key === undefined) continue;
+      this.#scan();
+      if (!selector.wantsRecord) selector.pass(1);
+      else selector.add(key, at === undefined ? this.buffer.getRecord(key)! : this.#pastRecord(key, at));
+      if (selector.bytes > 2 * returnedBytesMax) throw new TooMuch();
+    }
+    const { rows, hasMore } = selector.finish();
+    for (const { key, record } of rows) {
+      yield;
+      this.#row(key, record);
+    }
+    this.payload.u8(hasMore ? moreMark : endMark);
+    this.payload.varint(selector.count);
+    return "OK";
+  }
+
+  #pastRecord(key: Bytes, at: AtSequence): KeyRecord {
+    const record = this.#state.store.getRecord(userKey(key), at)!;
+    this.#pastBytes += record.value.length;
+    return record;
+  }
+
+  *#deleteRange({ type, range, returnsPrevious }: DeleteRangeOperation): Steps<Status> {
     const { payload, buffer } = this;
-    let count = 0;
+    const listedMax = type === "clear" ? listedKeysMax : Number.POSITIVE_INFINITY;
+    let [count, cleared] = [0, 0];
     for (const key of buffer.keysIn(range)) {
       yield;
       if (key === undefined) continue;
-      this.#visit();
+      const isListed = count++ < listedMax || buffer.changedLifetime(key) !== undefined;
+      if (isListed) this.#visit();
+      else this.#scan(key);
       if (returnsPrevious) this.#row(key, buffer.getRecord(key));
-      this.#remove(key);
-      count++;
+      if (isListed) this.#remove(key);
+      else cleared++;
     }
+    const { store } = this.#state;
+    if (cleared > 0)
+      buffer.clear({
+        count: cleared,
+        has: (key) => isInRange(range, key),
+        keys: () => storedKeysIn(store, range),
+      });
     if (returnsPrevious) payload.u8(endMark);
     payload.varint(count);
     return "OK";
@@ -339,6 +410,13 @@ export class TransactionSteps {
    */
   #visit(): void {
     if (++this.#visitedKeys > visitedKeysMax || this.readBytes > readBytesMax) throw new TooMuch();
+  }
+
+  /** Counts a key that an operation of level 5 passes. `cleared` is the key if the operation deletes it. */
+  #scan(cleared?: Bytes): void {
+    this.#clearedBytes += cleared?.length ?? 0;
+    const isTooMuch = ++this.#scannedKeys > scannedKeysMax || this.#clearedBytes > clearedBytesMax;
+    if (isTooMuch || this.readBytes > readBytesMax) throw new TooMuch();
   }
 
   #change(key: Bytes, valueBytes: number): void {

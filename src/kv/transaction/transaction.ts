@@ -12,11 +12,14 @@
  *                  | transaction 7, transaction
  *                  | grant 8, lease id, ttlMs varint
  *                  | revoke 9, lease id
+ *                  | query 10, query (../query.ts)
+ *                  | clear 11, flags u8 (1: returnsPrevious), range
  *
  * The number after an operation's name is its type byte. A transaction's `flags` is 1 if it continues after a failed
  * operation, and 0 if the first failure aborts it.
  *
- * Grants, revocations, and puts with a lease or an expiry need feature level 3. A put that pins its key needs level 5.
+ * Grants, revocations, and puts with a lease or an expiry need feature level 3. Queries, clears and puts that pin their key
+ * need level 5.
  *
  * Example, put "a" = "b" without a comparison: 00 00 01 03 00 01 61 01 62 00.
  */
@@ -26,7 +29,8 @@ import type { Bytes } from "../../lib/bytes.ts";
 import { type ByteReader, type ByteWriter, DecodeError } from "../../lib/codec.ts";
 import { checkRange, decodeRange, encodeRange, type KeyRange } from "../key-range.ts";
 import { decodeTtl, noLease } from "../lease/lease-rows.ts";
-import { historyLevel, leaseLevel } from "../level.ts";
+import { historyLevel, leaseLevel, wideLevel } from "../level.ts";
+import { decodeQuery, encodeQuery, type Query } from "../query.ts";
 import { transactionDepthMax, transactionPartsMax } from "../state-limits.ts";
 import { type Comparison, checkComparison, decodeComparison, encodeComparison } from "./comparison.ts";
 import {
@@ -70,8 +74,18 @@ export interface DeleteOperation {
   readonly returnsPrevious: boolean;
 }
 
+/** Fails with ErrRevision if the revision of the query is compacted, or does not exist yet. */
+export interface QueryOperation {
+  readonly type: "query";
+  readonly query: Query;
+}
+
+/**
+ * Both types delete the keys of a range. `delete-range` fails with ErrTooMuch above `visitedKeysMax` keys, which clients
+ * rely on to divide their work. `clear` deletes up to `scannedKeysMax`, and later commands wait meanwhile.
+ */
 export interface DeleteRangeOperation {
-  readonly type: "delete-range";
+  readonly type: "delete-range" | "clear";
   readonly range: KeyRange;
   readonly returnsPrevious: boolean;
 }
@@ -111,6 +125,7 @@ export interface NestedTransaction {
 export type Operation =
   | GetOperation
   | RangeOperation
+  | QueryOperation
   | PutOperation
   | DeleteOperation
   | DeleteRangeOperation
@@ -133,6 +148,8 @@ const types: readonly (OperationType | undefined)[] = [
   "transaction",
   "grant",
   "revoke",
+  "query",
+  "clear",
 ];
 const reads = ["records", "keys", "count"] as const;
 const returnsPreviousFlag = 1;
@@ -174,6 +191,7 @@ export function levelOfTransaction({ ifTrue, ifFalse }: Transaction): number {
 function levelOfOperation(operation: Operation): number {
   if (operation.type === "transaction") return levelOfTransaction(operation.transaction);
   if (operation.type === "put") return levelOfPut(operation);
+  if (operation.type === "query" || operation.type === "clear") return wideLevel;
   return operation.type === "grant" || operation.type === "revoke" ? leaseLevel : historyLevel;
 }
 
@@ -237,6 +255,9 @@ function encodeOperation(writer: ByteWriter, operation: Operation): void {
     case "delete":
       writer.u8(operation.returnsPrevious ? 1 : 0);
       return writer.bytes(operation.key);
+    case "query":
+      return encodeQuery(writer, operation.query);
+    case "clear":
     case "delete-range":
       writer.u8(operation.returnsPrevious ? 1 : 0);
       return encodeRange(writer, operation.range);
@@ -276,6 +297,9 @@ function decodeOperation(reader: ByteReader, size: Size): Operation {
       return decodeLeaseOperation(type, reader);
     case "delete":
       return { type, returnsPrevious: decodeFlags(reader, returnsPreviousFlag) !== 0, key: reader.bytes() };
+    case "query":
+      return { type, query: decodeQuery(reader) };
+    case "clear":
     case "delete-range":
       return {
         type,
@@ -314,7 +338,13 @@ function checkOperation(reader: ByteReader, size: Size): void {
       decodeFlags(reader, returnsPreviousFlag);
       reader.skip();
       return;
+    case "query":
+      decodeQuery(reader);
+      size.level = wideLevel;
+      return;
+    case "clear":
     case "delete-range":
+      if (type === "clear") size.level = wideLevel;
       decodeFlags(reader, returnsPreviousFlag);
       return checkRange(reader);
     case "add":

@@ -123,6 +123,9 @@ function mayDo(operation: Operation, rights: Rights): boolean {
     }
     case "delete":
       return mayChange(operation.key, operation.returnsPrevious, rights);
+    case "query":
+      return rights.mayUse("read", operation.query.range);
+    case "clear":
     case "delete-range":
       return mayChange(operation.range, operation.returnsPrevious, rights);
     case "add":
@@ -145,6 +148,7 @@ function mayChange(keys: Bytes | KeyRange, showsValue: boolean, rights: Rights):
 function mayReadPage({ reads, keys }: RangeRead, rights: Rights): boolean {
   switch (reads) {
     case "records":
+    case "heads":
     case "keys":
     case "count":
     case "versions":

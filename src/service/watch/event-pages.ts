@@ -1,8 +1,9 @@
 import type { Clock } from "../../env/clock.ts";
+import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { EventPage, PageEvent, Selection } from "../../kv/history/watch-messages.ts";
+import { isInRange } from "../../kv/key-range.ts";
 import type { KeyRecord } from "../../kv/key-record.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
-import { compareBytes } from "../../lib/bytes.ts";
 import { KvraftError, replaceNodeAdvice } from "../../lib/error.ts";
 import { placeOf, type RecentEvents } from "./recent-events.ts";
 import { SharedPages, type Step } from "./shared-pages.ts";
@@ -40,7 +41,7 @@ export class EventPages {
 
   /**
    * Returns the next page (batch of events) to send to a watcher. `events` must contain all events of the watcher's group
-   * (`watcher.bucket`), from the watcher's position to the revision `upTo`.
+   * (`watcher.bucket`), from the watcher's position to the place `end`, which is excluded.
    *
    * Returns undefined if compaction has discarded a value that the page needs. Throws a KvraftError if the store cannot be
    * read.
@@ -48,19 +49,27 @@ export class EventPages {
   next(
     watcher: Watcher,
     events: readonly KeptEvent[],
-    upTo: number,
+    end: RowPlace,
     pageBytes = eventPageBytes,
   ): Step | undefined {
     const { revision, passed, bucket } = watcher;
     const start = placeOf(events, revision) + passed;
     if (start >= events.length) {
-      const position = { revision: Math.max(revision, upTo + 1), passed: 0 };
-      return { ...position, page: this.empty(upTo), bytes: 0, isNewest: events === bucket.recent };
+      const position =
+        revision > end.revision
+          ? { revision, part: 0, passed: 0 }
+          : { ...end, passed: start - events.length };
+      return {
+        ...position,
+        page: this.empty(end.revision - 1),
+        bytes: 0,
+        isNewest: events === bucket.recent,
+      };
     }
     const nowMs = this.#clock.monotonicMs();
     const shared = this.shared.find(watcher, nowMs);
     if (shared !== undefined) return shared;
-    const step = this.#make(watcher, events, start, upTo, pageBytes);
+    const step = this.#make(watcher, events, start, end, pageBytes);
     if (step !== undefined) this.shared.keep(watcher, step, nowMs);
     this.#recent.trim();
     return step;
@@ -76,7 +85,10 @@ export class EventPages {
     const untilMs = this.#clock.monotonicMs() + preserveMs;
     let bytes = 0;
     for (let at = placeOf(events, revision + 1) - 1; at >= 0 && bytes < recentBytesMax / 2; at--) {
-      if (this.#withRecords(events[at]!, true, true) === undefined || this.#clock.monotonicMs() >= untilMs)
+      if (
+        this.#withRecords(events[at]!, { withPrevious: true }, true) === undefined ||
+        this.#clock.monotonicMs() >= untilMs
+      )
         break;
       bytes += events[at]!.bytes;
     }
@@ -84,13 +96,14 @@ export class EventPages {
   }
 
   #make(
-    { selection, bucket }: Watcher,
+    watcher: Watcher,
     events: readonly KeptEvent[],
     start: number,
-    upTo: number,
+    end: RowPlace,
     pageBytes: number,
   ): Step | undefined {
     const untilMs = this.#clock.monotonicMs() + watchTurnMs;
+    const { selection, bucket } = watcher;
     const chosen: PageEvent[] = [];
     let at = start;
     let bytes = 0;
@@ -98,7 +111,7 @@ export class EventPages {
       if (bytes >= pageBytes / 4 && blockOf(events[at]!) > blockOf(events[at - 1]!)) break;
       if ((at - start) % eventsPerLook === eventsPerLook - 1 && this.#clock.monotonicMs() >= untilMs) break;
       if (!isWanted(selection, events[at]!)) continue;
-      const event = this.#withRecords(events[at]!, selection.withPrevious, events === bucket.recent);
+      const event = this.#withRecords(events[at]!, selection, events === bucket.recent);
       if (event === undefined) return undefined;
       chosen.push(event);
       bytes +=
@@ -107,13 +120,15 @@ export class EventPages {
         (event.record?.value.length ?? 0) +
         (event.previous?.value.length ?? 0);
     }
-    const revision = events[at]?.revision ?? upTo + 1;
+    const revision = events[at]?.revision ?? end.revision;
+    const isAtEnd = at === events.length;
     return {
       page: { events: chosen, upTo: revision - 1 },
       revision,
-      passed: at - placeOf(events, revision),
+      part: isAtEnd ? end.part : revision === watcher.revision ? watcher.part : 0,
+      passed: isAtEnd ? 0 : at - placeOf(events, revision),
       bytes,
-      isNewest: at === events.length && events === bucket.recent,
+      isNewest: isAtEnd && events === bucket.recent,
     };
   }
 
@@ -122,17 +137,23 @@ export class EventPages {
    * store if necessary. Returns undefined if compaction has removed one of them. `isRecent` says whether to cache the values
    * for other watchers.
    */
-  #withRecords(event: KeptEvent, withPrevious: boolean, isRecent: boolean): PageEvent | undefined {
+  #withRecords(
+    event: KeptEvent,
+    { withPrevious, mayLackPrevious }: Pick<Selection, "withPrevious" | "mayLackPrevious">,
+    isRecent: boolean,
+  ): PageEvent | undefined {
     const record = this.#read(event, "record", isRecent);
-    const previous = withPrevious ? this.#read(event, "previous", isRecent) : undefined;
+    const found = withPrevious ? this.#read(event, "previous", isRecent) : undefined;
+    const previous = found === "unread" && mayLackPrevious === true ? undefined : found;
     if (record === "unread" || previous === "unread") return undefined;
     return { kind: event.kind, revision: event.revision, key: event.key, record, previous };
   }
 
   #read(event: KeptEvent, field: "record" | "previous", isRecent: boolean): KeyRecord | undefined | "unread" {
     const { key, revision } = event;
-    if (event[field] !== "unread" || revision <= this.#machine.compactRevision) return event[field];
-    const record = this.#machine.getRecordAt(key, field === "record" ? revision : revision - 1);
+    const at = field === "record" ? revision : revision - 1;
+    if (event[field] !== "unread" || at < this.#machine.compactRevision) return event[field];
+    const record = this.#machine.getRecordAt(key, at);
     if (field === "record" && record?.modified !== revision)
       throw new KvraftError(
         "CORRUPTION",
@@ -147,8 +168,6 @@ function blockOf({ revision }: KeptEvent): number {
   return Math.floor(revision / alignedRevisions);
 }
 
-function isWanted({ range: { start, end }, kinds }: Selection, { kind, key }: KeptEvent): boolean {
-  return (
-    kinds.includes(kind) && compareBytes(key, start) >= 0 && (end === undefined || compareBytes(key, end) < 0)
-  );
+function isWanted({ range, kinds }: Selection, { kind, key }: KeptEvent): boolean {
+  return kinds.includes(kind) && isInRange(range, key);
 }

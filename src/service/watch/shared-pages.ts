@@ -42,13 +42,14 @@ export class SharedPages {
   }
 }
 
-function nameOf({ bucket, revision, passed }: Watcher): string {
-  return `${bucket.number} ${revision} ${passed}`;
+function nameOf({ bucket, revision, part, passed }: Watcher): string {
+  return `${bucket.number} ${revision} ${part} ${passed}`;
 }
 
 function isSame(a: Selection, b: Selection): boolean {
   return (
     a.withPrevious === b.withPrevious &&
+    a.mayLackPrevious === b.mayLackPrevious &&
     a.kinds.length === b.kinds.length &&
     a.kinds.every((kind, at) => kind === b.kinds[at]) &&
     equalBytes(a.range.start, b.range.start) &&

@@ -1,3 +1,4 @@
+import type { RowPlace } from "../../kv/history/event-row.ts";
 import type { StateMachine } from "../../kv/state-machine.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import { keptEvent } from "./recent-events.ts";
@@ -9,9 +10,9 @@ import type { Bucket, KeptEvent, Watcher } from "./watcher.ts";
  * 10,000 watches that resume together read the history only once. The events are grouped by watched key prefix.
  */
 export class Stretch {
-  /** This object covers the revisions from `#from` to `upTo`, both included. */
-  readonly upTo: number;
-  readonly #from: number;
+  readonly #from: RowPlace;
+  /** The first place that is not loaded. It lies inside of a revision only if that revision is very large. */
+  readonly end: RowPlace;
   /**
    * The serial number of the newest `Bucket` (a group of watchers with the same key prefix) when the events were loaded.
    * This object has no events for buckets with higher numbers, because they did not exist yet.
@@ -20,26 +21,39 @@ export class Stretch {
   readonly #events = new Map<Bucket, KeptEvent[]>();
 
   /**
-   * Loads about `stretchBytes` of events from the store, starting at the revision `from`. That revision must exist, and must
-   * be newer than `machine.compactRevision`. Throws a KvraftError if the store cannot be read.
+   * Loads about `stretchBytes` of events from the store, starting at `from`. The events of that revision must exist. Throws
+   * a KvraftError if the store cannot be read.
    */
-  constructor(machine: StateMachine, index: BucketIndex, from: number) {
-    this.#from = from;
+  constructor(machine: StateMachine, index: BucketIndex, from: RowPlace) {
+    this.#from = { revision: from.revision, part: from.part };
     this.#lastBucket = index.lastNumber;
-    this.upTo = from;
-    let bytes = 0;
-    for (const { revision, kind, key, isLast } of machine.eventsFrom(from)) {
-      const buckets = index.find(key);
-      if (buckets !== undefined) this.#add(keptEvent(revision, kind, key, buckets.length), buckets);
-      this.upTo = revision;
-      bytes += objectBytes + key.length;
-      if (isLast && bytes >= stretchBytes) break;
+    let [revision, part, bytes] = [from.revision, from.part, 0];
+    for (const event of machine.eventsFrom(revision, part)) {
+      const isNewRow = event.part > part;
+      part = event.part;
+      if (isNewRow && bytes >= stretchBytes) break;
+      const buckets = index.find(event.key);
+      if (buckets !== undefined)
+        this.#add(keptEvent(revision, event.kind, event.key, buckets.length), buckets);
+      bytes += objectBytes + event.key.length;
+      if (!event.isLast) continue;
+      revision++;
+      part = 0;
+      if (bytes >= stretchBytes) break;
     }
+    this.end = { revision, part };
   }
 
   /** Whether the loaded events include those that this watcher needs next. */
-  serves({ revision, bucket }: Watcher): boolean {
-    return revision >= this.#from && revision <= this.upTo && bucket.number <= this.#lastBucket;
+  serves({ revision, part, bucket }: Watcher): boolean {
+    const [from, end] = [this.#from, this.end];
+    if (bucket.number > this.#lastBucket) return false;
+    if (revision === from.revision) return part === from.part;
+    return (
+      part === 0 &&
+      revision > from.revision &&
+      (revision < end.revision || (revision === end.revision && end.part > 0))
+    );
   }
 
   eventsOf(bucket: Bucket): readonly KeptEvent[] {

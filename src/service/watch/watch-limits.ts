@@ -19,7 +19,7 @@ export const recentBytesMax = 16 * 1024 * 1024;
 export const objectBytes = 128;
 /**
  * When a watcher needs events that are not in memory, the server loads about this many bytes of them from the store. That is
- * about 2000 events with short keys. The server always loads whole revisions.
+ * about 2000 events with short keys.
  */
 export const stretchBytes = 256 * 1024;
 /**

@@ -59,6 +59,8 @@ export class Bucket {
 export interface Position {
   /** The search for the watcher's next events starts at this revision. All earlier revisions are done. */
   readonly revision: number;
+  /** The stored row of a very large revision from which `passed` counts (kv/history/event-row.ts). Normally 0. */
+  readonly part: number;
   /**
    * How many events of `revision` the earlier pages have already covered. This is 0 unless the events of that revision span
    * several pages. The count includes all events of the watcher's group (`Bucket`), even those that this watcher filters
@@ -75,6 +77,7 @@ export class Watcher implements Linked<Watcher>, Position {
   readonly selection: Selection;
   readonly bucket: Bucket;
   revision: number;
+  part = 0;
   passed = 0;
   /** The server has told the client that all events of this watch up to this revision were sent. */
   toldUpTo = 0;

@@ -361,9 +361,12 @@ export class Watches implements HistoryListener {
     const stretch = this.#stretch;
     try {
       if (watcher.revision >= bucket.since)
-        this.#send(watcher, this.#pages.next(watcher, bucket.recent, this.#options.machine.revision));
+        this.#send(
+          watcher,
+          this.#pages.next(watcher, bucket.recent, { revision: this.#options.machine.revision + 1, part: 0 }),
+        );
       else if (stretch?.serves(watcher))
-        this.#send(watcher, this.#pages.next(watcher, stretch.eventsOf(bucket), stretch.upTo));
+        this.#send(watcher, this.#pages.next(watcher, stretch.eventsOf(bucket), stretch.end));
       else watcher.moveTo(this.#behind);
     } catch (error) {
       this.#endUnreadable(watcher, error);
@@ -375,8 +378,9 @@ export class Watches implements HistoryListener {
     const { page } = step;
     // The events of one revision can span several pages. The client buffers these events until a page says that the revision
     // is complete. `completes` is true for that page, so it must be sent even if it has no events.
-    const completes = watcher.passed > 0 && step.revision > watcher.revision;
+    const completes = watcher.passed + watcher.part > 0 && step.revision > watcher.revision;
     watcher.revision = step.revision;
+    watcher.part = step.part;
     watcher.passed = step.passed;
     watcher.isCaughtUp = step.isNewest;
     watcher.isPaused = page.events.length > 0;
@@ -396,9 +400,10 @@ export class Watches implements HistoryListener {
    */
   #readStretch(first: Watcher): void {
     const { machine } = this.#options;
-    if (first.revision <= machine.compactRevision) return this.#end(first, this.#compacted(first.revision));
+    if (!this.#canServe(first.selection, first.revision))
+      return this.#end(first, this.#compacted(first.revision));
     try {
-      if (!this.#stretch?.serves(first)) this.#stretch = new Stretch(machine, this.#index, first.revision);
+      if (!this.#stretch?.serves(first)) this.#stretch = new Stretch(machine, this.#index, first);
     } catch (error) {
       return this.#endUnreadable(first, error);
     }
@@ -412,7 +417,8 @@ export class Watches implements HistoryListener {
 
   // ---- Refusing and ending watches ----
 
-  #refusalOf(source: Source, { range: { start, end } }: Selection, from: number): Ending | undefined {
+  #refusalOf(source: Source, selection: Selection, from: number): Ending | undefined {
+    const { start, end } = selection.range;
     const { machine, limits } = this.#options;
     if (machine.level < historyLevel) {
       const text = `A watch needs level ${historyLevel}, and this node has level ${machine.level}; upgrade all servers`;
@@ -431,7 +437,15 @@ export class Watches implements HistoryListener {
       return { status: "ErrBusy", text: tooManyWatchesText("client", clientWatchesMax) };
     if (this.#count === watchesMax)
       return { status: "ErrBusy", text: tooManyWatchesText("server", watchesMax) };
-    return from <= machine.compactRevision ? this.#compacted(from) : undefined;
+    return this.#canServe(selection, from) ? undefined : this.#compacted(from);
+  }
+
+  /** The events of the oldest revision that can be read are kept, but not the records that they have replaced. */
+  #canServe({ withPrevious, mayLackPrevious }: Selection, from: number): boolean {
+    const { machine } = this.#options;
+    return withPrevious && mayLackPrevious !== true
+      ? from > machine.compactRevision
+      : machine.hasEventsOf(from);
   }
 
   #compacted(revision: number): Ending {

@@ -1,0 +1,180 @@
+/**
+ * A query selects keys of a range by their revisions, sorts them, and counts the whole range.
+ *
+ *     query := reads u8 (0 records, 1 heads, 2 count), order u8, range, revision varint, limit varint, candidates varint,
+ *              createdMin varint, createdMax varint, modifiedMin varint, modifiedMax varint
+ *     order := 0 key | 1 count | 2 created | 3 modified | 4 value; + 128 for descending
+ *
+ * Example, the oldest key that begins with "a", without its value: 01 02 01 61 01 01 62 00 01 00 00 00 00 00.
+ */
+import { type Bytes, compareBytes, emptyBytes } from "../lib/bytes.ts";
+import { type ByteReader, type ByteWriter, DecodeError } from "../lib/codec.ts";
+import { decodeRange, encodeRange, type KeyRange } from "./key-range.ts";
+import type { KeyRecord } from "./key-record.ts";
+
+const kinds = ["records", "heads", "count"] as const;
+const orders = ["key", "count", "created", "modified", "value"] as const;
+const descendingFlag = 0x80;
+
+/** In all numbers of a query, 0 means "not set". Bounds are included. */
+export interface Query {
+  readonly range: KeyRange;
+  /** A head is a record with an empty value. */
+  readonly reads: (typeof kinds)[number];
+  /** The revision to read at. In a transaction, a query with a revision does not see the transaction's own changes. */
+  readonly revision: number;
+  readonly limit: number;
+  /** Keys that are equal in this property stay in the order of the keys. */
+  readonly sortBy: (typeof orders)[number];
+  readonly isDescending: boolean;
+  /** Only this many keys from the start of the range can be selected. All keys are still counted. */
+  readonly candidates: number;
+  readonly createdMin: number;
+  readonly createdMax: number;
+  readonly modifiedMin: number;
+  readonly modifiedMax: number;
+}
+
+export interface SelectedRow {
+  readonly key: Bytes;
+  readonly record: KeyRecord;
+}
+
+/** Returns a query for all records of a range, in key order, changed by `fields`. */
+export function queryOf(range: KeyRange, fields: Partial<Query> = {}): Query {
+  return {
+    range,
+    reads: "records",
+    revision: 0,
+    limit: 0,
+    sortBy: "key",
+    isDescending: false,
+    candidates: 0,
+    createdMin: 0,
+    createdMax: 0,
+    modifiedMin: 0,
+    modifiedMax: 0,
+    ...fields,
+  };
+}
+
+const numberFields = [
+  "revision",
+  "limit",
+  "candidates",
+  "createdMin",
+  "createdMax",
+  "modifiedMin",
+  "modifiedMax",
+] as const;
+
+export function encodeQuery(writer: ByteWriter, query: Query): void {
+  writer.u8(kinds.indexOf(query.reads));
+  writer.u8(orders.indexOf(query.sortBy) | (query.isDescending ? descendingFlag : 0));
+  encodeRange(writer, query.range);
+  for (const field of numberFields) writer.varint(query[field]);
+}
+
+export function decodeQuery(reader: ByteReader): Query {
+  const [reads, order] = [kinds[reader.u8()], reader.u8()];
+  const sortBy = orders[order & ~descendingFlag];
+  if (reads === undefined || sortBy === undefined)
+    throw new DecodeError("a query reads or sorts in an unknown way");
+  const range = decodeRange(reader);
+  const numbers = Object.fromEntries(numberFields.map((field) => [field, reader.varint()]));
+  return queryOf(range, { reads, sortBy, isDescending: order >= descendingFlag, ...numbers });
+}
+
+/** Whether the query selects the first keys of its range, so that a reader can stop at the limit. */
+export function isPlain({
+  sortBy,
+  isDescending,
+  createdMin,
+  createdMax,
+  modifiedMin,
+  modifiedMax,
+}: Query): boolean {
+  return sortBy === "key" && !isDescending && createdMin + createdMax + modifiedMin + modifiedMax === 0;
+}
+
+/** About how many bytes of memory a row takes besides its key and its value. */
+const rowOverheadBytes = 32;
+
+/** Answers a query from the keys of its range, which arrive in key order. It keeps only rows that can still be selected. */
+export class Selector {
+  /** The number of keys in the range so far, whatever the bounds and the limit say. */
+  count = 0;
+  /** The approximate size of the rows that it keeps. */
+  bytes = 0;
+  readonly #query: Query;
+  readonly #isPlain: boolean;
+  #rows: SelectedRow[] = [];
+  #matchCount = 0;
+
+  constructor(query: Query) {
+    this.#query = query;
+    this.#isPlain = isPlain(query);
+  }
+
+  /** Whether the next key needs `add`. Once this is false it stays false, and `pass` is enough. */
+  get wantsRecord(): boolean {
+    const { reads, limit, candidates } = this.#query;
+    if (reads === "count" || (candidates > 0 && this.count >= candidates)) return false;
+    return !this.#isPlain || limit === 0 || this.count < limit;
+  }
+
+  pass(count: number): void {
+    this.count += count;
+  }
+
+  add(key: Bytes, record: KeyRecord): void {
+    const { reads, sortBy, limit, createdMin, createdMax, modifiedMin, modifiedMax } = this.#query;
+    this.count++;
+    if (
+      !isWithin(record.created, createdMin, createdMax) ||
+      !isWithin(record.modified, modifiedMin, modifiedMax)
+    )
+      return;
+    this.#matchCount++;
+    const row = { key, record: reads === "heads" && sortBy !== "value" ? headOf(record) : record };
+    this.#rows.push(row);
+    this.bytes += bytesOf(row);
+    if (limit > 0 && this.#rows.length >= 2 * limit) this.#cut();
+  }
+
+  finish(): { readonly rows: readonly SelectedRow[]; readonly hasMore: boolean } {
+    const { reads, sortBy, limit } = this.#query;
+    this.#cut();
+    const needsHeads = reads === "heads" && sortBy === "value";
+    return {
+      rows: needsHeads ? this.#rows.map(({ key, record }) => ({ key, record: headOf(record) })) : this.#rows,
+      hasMore: reads !== "count" && limit > 0 && (this.#isPlain ? this.count : this.#matchCount) > limit,
+    };
+  }
+
+  #cut(): void {
+    const { sortBy, isDescending, limit } = this.#query;
+    if (this.#isPlain) return;
+    const sign = isDescending ? -1 : 1;
+    this.#rows.sort((one, other) => sign * orderOf(sortBy, one, other));
+    if (limit > 0) for (const row of this.#rows.splice(limit)) this.bytes -= bytesOf(row);
+  }
+}
+
+function orderOf(sortBy: Query["sortBy"], one: SelectedRow, other: SelectedRow): number {
+  if (sortBy === "key") return compareBytes(one.key, other.key);
+  if (sortBy === "value") return compareBytes(one.record.value, other.record.value);
+  return one.record[sortBy] - other.record[sortBy];
+}
+
+function isWithin(number: number, min: number, max: number): boolean {
+  return number >= min && (max === 0 || number <= max);
+}
+
+function headOf(record: KeyRecord): KeyRecord {
+  return { ...record, value: emptyBytes };
+}
+
+function bytesOf({ key, record }: SelectedRow): number {
+  return rowOverheadBytes + key.length + record.value.length;
+}
