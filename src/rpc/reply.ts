@@ -34,7 +34,7 @@ import { toUtf8 } from "../lib/bytes.ts";
 import { ByteReader, ByteWriter, DecodeError } from "../lib/codec.ts";
 import { startOfBytes } from "../lib/text.ts";
 import { timeMsMax } from "./hello.ts";
-import { printable } from "./printable.ts";
+import { printableQuote } from "./printable.ts";
 
 /** The reply to a request that the node refuses or cannot finish. It contains the reason, and no answer. */
 export interface Refusal {
@@ -132,7 +132,7 @@ export function decodeRefusal(reader: ByteReader): Refusal {
     retryable: (flags & 1) !== 0,
     wasProposed: (flags & 2) !== 0,
     leader: reader.text(refusalTextBytesMax),
-    text: printable(reader.text(refusalTextBytesMax)),
+    text: printableQuote(reader.text(refusalTextBytesMax)),
   };
   const timeMs = reader.varint();
   if (timeMs > timeMsMax) throw new DecodeError("a refusal has a time that no clock shows");

@@ -1,5 +1,5 @@
 import type { ParsedCertificate } from "../../env/crypto/parsed-certificate.ts";
-import { printable } from "../../rpc/printable.ts";
+import { printableQuote } from "../../rpc/printable.ts";
 import type { Command } from "../context.ts";
 import { exitStatus } from "../exit-status.ts";
 import { jsonLine } from "../output/output.ts";
@@ -43,6 +43,6 @@ function factsOf({ x509, name = "", hosts, notBeforeMs, notAfterMs, isForServers
 function textOf(facts: ReturnType<typeof factsOf>): string {
   return Object.entries({ ...facts, hosts: facts.hosts.join(", ") })
     .filter(([, value]) => value)
-    .map(([label, value]) => `${label.padEnd(8)}${printable(value)}\n`)
+    .map(([label, value]) => `${label.padEnd(8)}${printableQuote(value)}\n`)
     .join("");
 }

@@ -3,7 +3,7 @@ import { type Address, parseAddress } from "../../lib/address.ts";
 import { type Bytes, fromUtf8 } from "../../lib/bytes.ts";
 import { ByteReader, DecodeError } from "../../lib/codec.ts";
 import type { CallResult } from "../../rpc/pending-calls.ts";
-import { printable } from "../../rpc/printable.ts";
+import { printableQuote } from "../../rpc/printable.ts";
 import { type AnswerHead, decodeAnswerHead, decodeRefusal } from "../../rpc/reply.ts";
 
 /** The result of one attempt to send a request: an answer of the servers, or a failure. */
@@ -62,7 +62,7 @@ export function replyOf<Payload>(
       const head = decodeAnswerHead(reader);
       const { ageMs, revision } = head;
       if (status === "ErrUsers")
-        return { kind: "answer", status, revision, reason: printable(fromUtf8(reader.rest())) };
+        return { kind: "answer", status, revision, reason: printableQuote(fromUtf8(reader.rest())) };
       if (status === "ErrResultGone") return { kind: "answer", status, revision, branches: reader.rest() };
       return status === "OK"
         ? { kind: "answer", status, payload: by.read(reader, head), ageMs }
