@@ -1,4 +1,5 @@
 import type { Disk } from "../env/disk/disk.ts";
+import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
 import { assert } from "../lib/assert.ts";
 import type { Bytes } from "../lib/bytes.ts";
 import { ByteWriter } from "../lib/codec.ts";
@@ -138,7 +139,9 @@ export class LogWriter {
     } finally {
       file.close();
     }
-    return this.#publish(header, bytes.length);
+    this.#disk.rename(unfinished, this.#pathOf(header));
+    this.#disk.syncFolder(this.#folder);
+    return this.#appendTo(header, bytes.length);
   }
 
   /** Writes the prepared batch into a new segment file that replaces the entire old log. Blocks until it is durable. */
@@ -189,7 +192,7 @@ export class LogWriter {
       file.writeDurably(0, bytes, (error) => {
         file.close();
         if (this.#isClosed) return;
-        if (error === undefined) this.#publishFor(header, bytes.length, done);
+        if (error === undefined) this.#publish(header, bytes.length, done);
         else done(error, undefined);
       });
     } catch (error) {
@@ -197,22 +200,31 @@ export class LogWriter {
     }
   }
 
-  #publishFor(header: SegmentHeader, length: number, done: BatchDone): void {
-    let place: BatchPlace;
+  /** Renames a synced segment file from its temporary name to its final one, and makes that name durable. */
+  #publish(header: SegmentHeader, length: number, done: BatchDone): void {
+    const path = this.#pathOf(header);
     try {
-      place = this.#publish(header, length);
+      this.#disk.rename(unfinishedName(path), path);
     } catch (error) {
-      done(error as Error, undefined);
-      return;
+      return done(error as Error, undefined);
     }
-    done(undefined, place);
+    const synced = (failure?: Error): void => {
+      if (this.#isClosed) return;
+      if (failure !== undefined) return done(failure, undefined);
+      let place: BatchPlace;
+      try {
+        place = this.#appendTo(header, length);
+      } catch (error) {
+        return done(error as Error, undefined);
+      }
+      done(undefined, place);
+    };
+    syncFolderBeside(this.#disk, this.#folder, synced);
   }
 
-  /** Renames a synced segment file from its temporary name to its final one. Later batches are appended to this file. */
-  #publish(header: SegmentHeader, length: number): BatchPlace {
+  /** Makes a segment file with a durable name the one to which later batches are appended. */
+  #appendTo(header: SegmentHeader, length: number): BatchPlace {
     const path = this.#pathOf(header);
-    this.#disk.rename(unfinishedName(path), path);
-    this.#disk.syncFolder(this.#folder);
     this.#appender?.close();
     this.#segment = new StoredSegment(path, header, length);
     this.#appender = new SegmentAppender(this.#disk, path, length, this.#options, this.#failed);

@@ -71,6 +71,8 @@ export class Persister implements LogView {
   #save: Save | undefined;
   #failure: Error | undefined;
   #isClosed = false;
+  /** Whether `compact` has deleted a file, and that is not durable yet. */
+  #isRemoving = false;
   #lastBatch = 0;
 
   /**
@@ -242,19 +244,19 @@ export class Persister implements LogView {
 
   /**
    * Deletes the oldest segment file if `keep` allows it. Returns true if more files can be deleted. Each call deletes at
-   * most one file, because deleting blocks the event loop.
+   * most one file, and none until the last deletion is durable: otherwise a crash could leave a gap in the log.
    *
    * Safe to call during a save. After a disk error, the log accepts no more writes.
    */
   compact(keep: Keep): boolean {
     assert(!this.#isClosed, "a log is not written after it was closed");
     if (!this.#mayCompact(keep)) return false;
-    const dropped = this.#map.dropFirst();
-    try {
-      this.#remove([dropped], "soon");
-    } catch (error) {
-      this.#fail(error as Error);
-    }
+    if (this.#isRemoving) return true;
+    this.#isRemoving = true;
+    this.#files.beginRemove(this.#folder, this.#map.dropFirst().path, (error) => {
+      this.#isRemoving = false;
+      if (error !== undefined && !this.#isClosed) this.#fail(error);
+    });
     return this.#mayCompact(keep);
   }
 
@@ -313,11 +315,10 @@ export class Persister implements LogView {
     this.#remove(replaced);
   }
 
-  #remove(segments: readonly StoredSegment[], freeing: "now" | "soon" = "now"): void {
+  #remove(segments: readonly StoredSegment[]): void {
     this.#files.remove(
       this.#folder,
       segments.map(({ path }) => path),
-      freeing,
     );
   }
 

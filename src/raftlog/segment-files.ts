@@ -1,4 +1,5 @@
 import type { Disk, DiskFile } from "../env/disk/disk.ts";
+import { syncFolderBeside } from "../env/disk/sync-folder-beside.ts";
 import { DecodeError } from "../lib/codec.ts";
 import type { Entry, Index } from "../raft/types.ts";
 import { BatchReader } from "./batch-reader.ts";
@@ -70,13 +71,25 @@ export class SegmentFiles {
    * has a gap. So log compaction must pass one file per call, oldest first. Several files may be passed together only if
    * they are no longer part of the log, because a new segment has replaced them.
    */
-  remove(folder: string, paths: readonly string[], freeing: "now" | "soon"): void {
-    for (const path of paths) {
-      this.#files.get(path)?.close();
-      this.#files.delete(path);
-      this.#disk.remove(path, freeing);
-    }
+  remove(folder: string, paths: readonly string[]): void {
+    for (const path of paths) this.#unlink(path, "now");
     if (paths.length > 0) this.#disk.syncFolder(folder);
+  }
+
+  /** Like `remove` for one file, but waits for the disk beside the event loop. `done` may run before this returns. */
+  beginRemove(folder: string, path: string, done: (error?: Error) => void): void {
+    try {
+      this.#unlink(path, "soon");
+    } catch (error) {
+      return done(error as Error);
+    }
+    syncFolderBeside(this.#disk, folder, done);
+  }
+
+  #unlink(path: string, freeing: "now" | "soon"): void {
+    this.#files.get(path)?.close();
+    this.#files.delete(path);
+    this.#disk.remove(path, freeing);
   }
 
   close(): void {

@@ -6,6 +6,7 @@ import { freePorts } from "./ports.ts";
 import { cleanUp, temporaryFolder, track } from "./processes.ts";
 import { runPrintedCommands, unpack } from "./release-programs.ts";
 import { ServerProcess } from "./server-process.ts";
+import { until } from "./wait.ts";
 
 // Goal: the clusters, clients and scripts of version 0.1 find their way to this version. Method: the program of 0.1.0 runs.
 
@@ -64,5 +65,33 @@ test("a script's command waits for a server that starts later, and a client of 0
     expect(stdout + stderr).toContain("upgrade the client");
     expect(code).not.toBe(0);
   }
+  expect(await server.stop()).toBe(0);
+}, 90_000);
+
+test("at a terminal, a typed command fails at once without servers, and one in a script waits", async () => {
+  const folder = temporaryFolder();
+  const [server] = devServers(folder, freePorts(1)) as [ServerProcess];
+  const put = `"${binary}" -c "${server.configPath}" --timeout 1h put a 1`;
+  writeFileSync(join(folder, "script"), `echo script "begins"\n${put}\necho "script ends with $?"\n`);
+  let shown = "";
+  const data = (_: unknown, bytes: Uint8Array) => {
+    shown += Buffer.from(bytes).toString();
+  };
+  const see = (text: string) =>
+    until(
+      text,
+      () => shown.includes(text),
+      30_000,
+      () => shown,
+    );
+  // The option -c makes the terminal that of the shell's session, which job control needs.
+  const command = ["setsid", "-c", "-w", "bash", "--norc", "-i"];
+  const shell = track(Bun.spawn(command, { cwd: folder, env: cleanEnvironment(), terminal: { data } }));
+  shell.terminal!.write(`${put}; echo "typed ends with $?"; sh script; exit\n`);
+  await see("typed ends with 3");
+  await see("script begins");
+  await Bun.sleep(1000);
+  server.start();
+  await see("script ends with 0");
   expect(await server.stop()).toBe(0);
 }, 90_000);

@@ -196,6 +196,19 @@ export class SimDisk {
     this.#unsyncedNames.delete(path);
   }
 
+  /** Only the changes from before the call become durable. */
+  beginSyncFolder(process: SimProcess, path: string, done: (error?: Error) => void): void {
+    this.counts.folderSyncs++;
+    const earlier = new Set(this.#unsyncedNames.get(path));
+    this.#timeline.at(process.nowMs + this.#between("writeMs"), process, () => {
+      if (this.#weather.failSyncs) return done(this.#failed("sync the folder", path));
+      const changes = this.#unsyncedNames.get(path) ?? [];
+      while (changes.length > 0 && earlier.has(changes[0]!)) changes.shift()!(this.#durableNames);
+      if (changes.length === 0) this.#unsyncedNames.delete(path);
+      done();
+    });
+  }
+
   write(file: SimFile, path: string, offset: number, bytes: Bytes): UnsyncedWrite {
     this.counts.writes++;
     if (this.#weather.isFull && offset + bytes.length > file.bytes.length) {
@@ -372,6 +385,11 @@ class ProcessDisk implements Disk {
   syncFolder(path: string): void {
     this.#disk.operate(this.#process, `sync-folder ${path}`);
     this.#disk.syncFolder(this.#process, path);
+  }
+
+  beginSyncFolder(path: string, done: (error?: Error) => void): void {
+    this.#disk.operate(this.#process, `sync-folder ${path}`);
+    this.#disk.beginSyncFolder(this.#process, path, done);
   }
 
   lock(path: string): DiskLock | undefined {

@@ -45,6 +45,12 @@ const sites: Record<string, { readonly canary: string } | { readonly because: st
   "src/raftlog/log-writer.ts: file.sync();": { canary: "tail-trusted-unsynced" },
   "src/raftlog/log-writer.ts: file.writeDurably(0, bytes, (error) => {": { canary: "sync-segment-removed" },
   "src/raftlog/log-writer.ts: this.#disk.syncFolder(this.#folder);": { canary: "sync-log-folder-removed" },
+  "src/raftlog/log-writer.ts: syncFolderBeside(this.#disk, this.#folder, synced);": {
+    canary: "sync-log-folder-removed",
+  },
+  "src/raftlog/segment-files.ts: syncFolderBeside(this.#disk, folder, done);": {
+    because: "a power cut must follow two removals; test/raftlog/compaction-crash.test.ts",
+  },
   "src/raftlog/leftovers.ts: disk.syncFolder(folder);": {
     because:
       "the process must die between the rename of a segment and the sync of its folder, and a power cut must follow soon; " +
@@ -93,13 +99,17 @@ const steps: Record<string, string> = {
   "the tombstones that still hide older rows": "tombstone-dropped-above-bottom",
 };
 
-const site = /\.sync\(\)|file\.beginSync\(|\bsyncFolder\(|\.writeDurably\(|#table\.finish\(/;
+const site = /\.sync\(\)|file\.beginSync\(|\bsyncFolder(Beside)?\(|\.writeDurably\(|#table\.finish\(/;
 
 test("every place that makes something durable has a canary or a reason", async () => {
   const places: string[] = [];
   for (const file of [...new Glob("src/**/*.ts").scanSync(".")].sort()) {
     // The simulator replaces or does not use these files. test/env and test/backup test them.
-    if (/^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables)\.ts$/.test(file))
+    if (
+      /^src\/env\/\w+\/(bun-disk|sqlite-tables|sqlite-backup|overlay-disk|disk|tables|sync-folder-beside)\.ts$/.test(
+        file,
+      )
+    )
       continue;
     for (const line of (await Bun.file(file).text()).split("\n")) {
       const code = line.trim();

@@ -112,6 +112,17 @@ export class BunDisk implements Disk {
     });
   }
 
+  beginSyncFolder(path: string, done: (error?: Error) => void): void {
+    const action = "sync the folder";
+    const descriptor = attempt(action, path, () =>
+      fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_DIRECTORY),
+    );
+    fs.fsync(descriptor, (error) => {
+      fs.closeSync(descriptor);
+      done(error === null ? undefined : failure(action, path, error));
+    });
+  }
+
   lock(path: string): DiskLock | undefined {
     return attempt("lock", path, () => lockFile(path));
   }

@@ -40,6 +40,11 @@ export interface Disk {
   /** Makes all new names, renames and removals in this folder durable. */
   syncFolder(path: string): void;
   /**
+   * Like `syncFolder`, but does not block the event loop. `done` never runs before this method returns. A disk that never
+   * waits lacks this method: call it through `syncFolderBeside`.
+   */
+  beginSyncFolder?(path: string, done: (error?: Error) => void): void;
+  /**
    * Locks a file until `release` is called or the process exits. Returns undefined if the file is already locked. Throws if
    * the file cannot be locked reliably: it is not writable, is a link, or lies on a read-only disk.
    */

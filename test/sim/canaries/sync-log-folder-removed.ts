@@ -9,6 +9,11 @@ export const canary: Canary = {
 `,
       to: "",
     },
+    {
+      file: "src/raftlog/log-writer.ts",
+      from: "syncFolderBeside(this.#disk, this.#folder, synced);",
+      to: "synced();",
+    },
   ],
   runsMax: 200,
 };
