@@ -12,6 +12,9 @@ export class HttpError extends Error {
   readonly headers: Record<string, string> = {};
   /** The oldest revision that is still readable. Set only if `code` is `ErrCompacted`. */
   oldestRevision: number | undefined;
+  /** The revision and the branch of a transaction. Set only if `code` is `ErrResultGone`. */
+  revision: number | undefined;
+  branch: "then" | "else" | undefined;
 
   constructor(status: number, code: string, message: string, outcome: Outcome = "refused") {
     super(message);
@@ -22,8 +25,8 @@ export class HttpError extends Error {
   }
 
   get json(): object {
-    const { code, message, outcome, oldestRevision } = this;
-    return { error: { code, message, outcome, oldestRevision } };
+    const { code, message, outcome, oldestRevision, revision, branch } = this;
+    return { error: { code, message, outcome, oldestRevision, revision, branch } };
   }
 
   get response(): HttpResponse {
@@ -75,11 +78,12 @@ const statusByCode = new Map<string, number>([
 export function httpErrorOf(error: unknown): HttpError {
   if (error instanceof HttpError) return error;
   if (!(error instanceof KVError)) throw error;
-  const { code, outcome, oldestRevision } = error;
+  const { code, outcome, oldestRevision, revision, isTrue } = error;
   const message = code === "Closed" ? "This server is stopping; use another member" : error.message;
   const status =
     outcome === "unknown" ? 504 : (statusByCode.get(code) ?? (outcome === "not-done" ? 503 : 409));
-  return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision });
+  const branch = isTrue === undefined ? undefined : isTrue ? "then" : "else";
+  return Object.assign(new HttpError(status, code, message, outcome), { oldestRevision, revision, branch });
 }
 
 /**

@@ -8,6 +8,8 @@ type DataRead = KeyRead | PageRead;
 
 /** One command ends the overdue keys of at most this many reads, and a list of keys counts only if it is this short. */
 const keysMax = 256;
+/** A command takes no more keys once it has this many bytes of them. The keys of a list have no size limit of their own. */
+const keyBytesMax = 1024 * 1024;
 
 /** The reads that would show an overdue key or lease. They are tried again whenever entries were applied. */
 export class PostponedReads {
@@ -40,7 +42,10 @@ export class PostponedReads {
    */
   takeTransaction(): Transaction | undefined {
     if (this.#keys.length === 0) return undefined;
-    const ifTrue = this.#keys.splice(0, keysMax).map((key) => ({ type: "get", key }) as const);
+    let [count, bytes] = [0, 0];
+    while (count < Math.min(keysMax, this.#keys.length) && bytes < keyBytesMax)
+      bytes += this.#keys[count++]!.length;
+    const ifTrue = this.#keys.splice(0, count).map((key) => ({ type: "get", key }) as const);
     return { continuesAfterFailure: false, comparisons: [], ifTrue, ifFalse: [] };
   }
 

@@ -1,8 +1,11 @@
-import { expect, test } from "bun:test";
+import { expect, spyOn, test } from "bun:test";
 import { operations } from "../../src/client/kv-client.ts";
 import { rangeOfPrefix } from "../../src/kv/key-range.ts";
+import { StateMachine } from "../../src/kv/state-machine.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
+import { KvraftError } from "../../src/lib/error.ts";
 import { commandOf } from "../kv/timed-replica.ts";
+import { World } from "../server/world.ts";
 import { RawClient } from "../service/raw-client.ts";
 import { errorOf, onStage } from "./stage.ts";
 
@@ -55,23 +58,67 @@ test(
   "an acquisition receives the same number of bytes behind 10 waiters as behind 1,000, and skips nested locks",
   onStage(async ({ client, program }) => {
     const received = [];
+    const join = async (name, number) => {
+      const id = number.toString(16);
+      // As etcd's clients write them: without leading zeros.
+      const lease = await client.leases.grant({ id: id.padStart(16, "0"), ttlMs: 600_000 });
+      await client.put(`${name}/${id}`, "", { lease });
+    };
     for (const [name, count] of [
       ["few", 10],
       ["all", 1_000],
     ]) {
-      // As etcd's clients write them: without leading zeros.
-      for (let at = 1; at <= count; at++) void client.put(`${name}/${at.toString(16)}`, "");
-      await client.put("last", "");
+      await Promise.all(Array.from({ length: count }, (_, at) => join(name, count + at)));
       const waiter = await program();
       const before = waiter.receivedBytes;
       expect(await errorOf(waiter.client.lock(name, { waitMs: 0 }))).toMatchObject({ code: "Locked" });
       received.push(waiter.receivedBytes - before);
     }
     expect(received[1]).toBeLessThan(received[0] + 20);
-    await client.put("outer/1", "");
+    await join("outer", 1);
     for (let at = 0; at < 40; at++) await client.lock(`outer/${at}`);
     expect(await errorOf(client.lock("outer", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
     await client.delete("outer/1");
     await client.lock("outer", { waitMs: 0 });
   }),
+);
+
+test.each(["clear", "expiry"])(
+  "members agree after one has failed in the middle of a large %s",
+  async (kind) => {
+    const world = new World(3);
+    world.start();
+    const client = world.client(30_000);
+    const lease = await world.wait(client.leases.grant({ ttlMs: kind === "clear" ? 600_000 : 2_000 }));
+    for (const first of [10_000, 20_000])
+      await world.wait(
+        client.batch(
+          Array.from({ length: 10_000 }, (_, at) => ({
+            type: "put",
+            key: `k${first + at}`,
+            value: "",
+            lease,
+          })),
+        ),
+      );
+    const clear = { type: "clear", range: rangeOfPrefix(toUtf8("k")), returnsPrevious: false };
+    if (kind === "clear") new RawClient(world, world.leader).propose(commandOf([clear]));
+    // Writing takes no virtual time, so only the state machine itself can tell when it is under way.
+    const { leader } = world;
+    const { continueCommand } = StateMachine.prototype;
+    let slices = 0;
+    using continued = spyOn(StateMachine.prototype, "continueCommand").mockImplementation(function () {
+      if (this.isWriting && ++slices === 10) throw new KvraftError("IO_ERROR", "the disk has failed");
+      return continueCommand.call(this);
+    });
+    await world.until(() => !leader.isRunning, "the leader has failed in the middle");
+    leader.start();
+    expect(await world.wait(client.count())).toBe(0);
+    const revision = await world.wait(client.put("after", ""));
+    await world.run(1_000);
+    const running = [...new Set(continued.mock.contexts)].filter((state) => state.revision === revision);
+    expect(running.map(({ hash, leases }) => [hash, leases.attachedBytes])).toEqual(
+      Array(3).fill([running[0].hash, 0]),
+    );
+  },
 );

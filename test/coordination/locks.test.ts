@@ -5,6 +5,7 @@ import { clientEndsOf, compare, type KVClient, type Lock, operations } from "../
 import { withLockCondition } from "../../src/client/lock/while-held.ts";
 import { CompoundWrites, readRevision } from "../../src/client/writes/compound-writes.ts";
 import { leaseKeysMax } from "../../src/kv/state-limits.ts";
+import { World } from "../server/world.ts";
 import { aborted, errorOf, onStage } from "./stage.ts";
 
 const leasesOf = (client: KVClient) => Array.fromAsync(client.leases.list(), ({ id }) => id);
@@ -324,3 +325,72 @@ test(
     expect(await leasesOf(client)).toEqual([]);
   }),
 );
+
+test("in a cluster of level 4, too, each waiter waits for the one ahead of it", async () => {
+  const world = new World(1);
+  world.machines[0]!.start({ levelMax: 4 });
+  const client = world.client();
+  let holder = await world.wait(client.lock("a"));
+  const waiters = [client.lock("a"), client.lock("a"), client.lock("a")];
+  while (waiters.length > 0) {
+    await world.run(200);
+    expect(waiters.every(isPending)).toBe(true);
+    await world.wait(holder.release());
+    const { fence } = holder;
+    holder = await world.wait(waiters.shift()!);
+    expect(holder.fence).toBe(fence + 1);
+  }
+});
+
+test.each([4, 5])(
+  "at level %d, data with a short hex name under a lock's name does not hold the lock",
+  async (levelMax) => {
+    const world = new World(1);
+    world.machines[0]!.start({ levelMax });
+    const client = world.client();
+    const lease = await world.wait(client.leases.grant({ ttlMs: 60_000, id: "00000000000000ab" }));
+    const leaders = client.observe("jobs")[Symbol.asyncIterator]();
+    await world.wait(leaders.next());
+    await world.wait(client.put("jobs/1", "data"));
+    await world.wait(client.put("jobs/face", "data", { lease }));
+    const lock = await world.wait(client.elect("jobs", "me", { waitMs: 0 }));
+    expect((await world.wait(leaders.next())).value.valueText).toBe("me");
+    await world.wait(lock.release());
+    // As etcd's clients write it: the key's own lease, without leading zeros.
+    await world.wait(client.put("jobs/ab", "", { lease }));
+    expect(await world.rejectionOf(client.lock("jobs", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
+  },
+);
+
+test(
+  "a lock that cannot read its queue in time is not done",
+  onStage(async ({ client, program, sleep }) => {
+    await client.lock("a", { ttlMs: 60_000 });
+    const waiter = await program();
+    const deliver = waiter.holdAnswers();
+    const failure = errorOf(waiter.client.lock("a", { ttlMs: 60_000, timeoutMs: 300 }));
+    await sleep(50);
+    deliver();
+    waiter.holdAnswers();
+    expect(await failure).toMatchObject({ code: "Deadline", outcome: "not-done" });
+  }),
+);
+
+test(
+  "a put that brings back the key of a lost lock does not block the lock",
+  onStage(async ({ client }) => {
+    const lost = await client.lock("a");
+    await client.leases.revoke(lost.lease.id);
+    await client.put(lost.key, "late note");
+    expect((await client.lock("a", { waitMs: 0 })).fence).toBeGreaterThan(lost.fence);
+  }),
+);
+
+test("in a cluster of level 4, a holder keeps its lock after a put has taken its key out of the lease", async () => {
+  const world = new World(1);
+  world.machines[0]!.start({ levelMax: 4 });
+  const client = world.client();
+  const lock = await world.wait(client.lock("a"));
+  await world.wait(client.put(lock.key, "note"));
+  expect(await world.rejectionOf(client.lock("a", { waitMs: 0 }))).toMatchObject({ code: "Locked" });
+});

@@ -1,10 +1,13 @@
 import { expect, test } from "bun:test";
 import { compare, operations } from "../../src/client/kv-client.ts";
 import { defaultHistory } from "../../src/config/config.ts";
+import { transactionCommand } from "../../src/kv/command.ts";
 import { leasesRead } from "../../src/kv/lease/lease-read.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
+import { commandBytesMax } from "../../src/replica/replica-limits.ts";
 import { method } from "../../src/rpc/method.ts";
 import { mayForward } from "../../src/rpc/request.ts";
+import { PostponedReads } from "../../src/service/postponed-reads.ts";
 import { World as Shell } from "../cli/world.ts";
 import { commandOf, grant, leaseId } from "../kv/timed-replica.ts";
 import { metric } from "../server/scrape.ts";
@@ -197,3 +200,15 @@ test(
     }
   }),
 );
+
+test("reads of an overdue key among very long keys make no entry that is too large for the log", () => {
+  const long = (at) => toUtf8(`${at}`.padEnd(1_000_000, "."));
+  const reads = new PostponedReads(new World(1).clock);
+  for (let at = 0; at < 40; at++) reads.add({ type: "page", range: { keys: [toUtf8("z"), long(at)] } });
+  let count = 0;
+  for (let touch = reads.takeTransaction(); touch !== undefined; touch = reads.takeTransaction()) {
+    expect(transactionCommand(touch).length).toBeLessThanOrEqual(commandBytesMax);
+    count += touch.ifTrue.length;
+  }
+  expect(count).toBe(80);
+});

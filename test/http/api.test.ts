@@ -246,3 +246,23 @@ test("the OpenAPI document and docs/http.md have every route, and each reference
   for (const [, target] of body.matchAll(/"\$ref":"#\/([^"]+)"/g))
     expect(document).toHaveProperty(target!.split("/"));
 });
+
+test("a write with If-Match: * also obeys If-None-Match", async () => {
+  const world = await HttpWorld.start(1);
+  const tag = (await world.ask("PUT /v1/kv/a")).header("ETag")!;
+  const statusWith = (other) =>
+    world.statusOf("PUT /v1/kv/a", { headers: { "If-Match": "*", "If-None-Match": other } });
+  expect([await statusWith(tag), await statusWith('"99"')]).toEqual([412, 200]);
+});
+
+test("a lock whose holder omits the leading zeros of its lease is listed under its name", async () => {
+  const world = await HttpWorld.start(1);
+  const client = world.client();
+  const lease = await world.wait(client.leases.grant({ id: "00000000000000ab", ttlMs: 60_000 }));
+  for (const key of ["nightly-job/ab", "data/1"]) await world.wait(client.put(key, "", { lease }));
+  const listed = async () => (await world.ask("GET /v1/locks")).json.locks;
+  expect(await listed()).toMatchObject([{ name: "nightly-job", waiters: [] }]);
+  client.lock("nightly-job").catch(() => {});
+  await world.run(100);
+  expect(await listed()).toMatchObject([{ name: "nightly-job", waiters: [{}] }]);
+});

@@ -121,3 +121,22 @@ test("the metrics count a request once, by its own kind, with all the time that 
   expect(ofKind("sum", "put")).toBeGreaterThan(4);
   expect(value("proposals_failed_total")).toBe(1);
 });
+
+test("a transaction whose result is lost gets 504 with its branch and its revision", async () => {
+  const world = await HttpWorld.start(3);
+  const [at, leader] = [world.follower, world.leader!];
+  const { revision } = (await world.ask("PUT /v1/kv/task", { body: "x".repeat(2048) })).json;
+  const other = world.machines.find((machine) => machine !== at && machine !== leader)!;
+  // The entry reaches both followers, but the leader hears of it from neither.
+  for (const machine of [at, other]) machine.isDiskHung = true;
+  const body = '{"if":[{"type":"missing","key":"task"}],"else":[{"type":"get","key":"task"}]}';
+  const sent = world.send("POST /v1/txn", { at, body });
+  await world.run(30);
+  leader.crash();
+  for (const machine of [at, other]) machine.isDiskHung = false;
+  await sent.end();
+  expect([sent.status, sent.json.error]).toMatchObject([
+    504,
+    { code: "ErrResultGone", outcome: "done", branch: "else", revision },
+  ]);
+});

@@ -7,17 +7,19 @@
  * use the same key again with a new lease (spare-keys.ts). The key then still contains the id of the old lease.
  */
 import { rangeOfPrefix } from "../../kv/key-range.ts";
+import type { KeyRecord } from "../../kv/key-record.ts";
 import { queryOf } from "../../kv/query.ts";
 import { decodeTransactionResult } from "../../kv/transaction/transaction-result.ts";
 import { type Bytes, concatBytes, copyBytes, fromUtf8, toUtf8 } from "../../lib/bytes.ts";
 import type { ByteReader } from "../../lib/codec.ts";
 import type { AnswerHead } from "../../rpc/reply.ts";
 import type { GivenBytes } from "../arguments/given-bytes.ts";
+import { isLeaseId } from "../arguments/given-lifetime.ts";
 import { keyOf } from "../arguments/given-range.ts";
 import type { CallOptions } from "../call-options.ts";
 import type { ClientCore } from "../client-core.ts";
 import type { KeyClient } from "../key-client.ts";
-import { hasCode } from "../kv-error.ts";
+import { hasCode, KVError } from "../kv-error.ts";
 import type { ScannedRecord } from "../reads/scanned-record.ts";
 import type { Watch } from "../watch/open-watch.ts";
 import type { WatchOptions } from "../watch/watch-options.ts";
@@ -57,12 +59,14 @@ export class LockQueue {
   }
 
   /**
-   * Whether `key` is one of this lock's keys, which consist of `prefix` and a lease id; etcd's clients omit its leading
-   * zeros. The caller must have checked that `key` begins with `prefix`. The prefix alone is not enough: the lock "a" has
-   * the prefix "a/", but the keys of the lock "a/b" also begin with it.
+   * Whether `key` is one of this lock's keys, which consist of `prefix` and a lease id. The caller must have checked that
+   * `key` begins with `prefix`. The prefix alone is not enough: the lock "a" has the prefix "a/", but the keys of the lock
+   * "a/b" also begin with it.
    */
-  has(key: Bytes): boolean {
-    return /^[0-9a-f]{1,16}$/i.test(fromUtf8(key.subarray(this.prefix.length)));
+  has(key: Bytes, { lease, count }: Pick<KeyRecord, "lease" | "count">): boolean {
+    // Every client joins with a lease. This key comes from a put after the end of its lock, and nothing would delete it.
+    if (lease === undefined && count === 1) return false;
+    return isQueueName(fromUtf8(key.subarray(this.prefix.length)), lease);
   }
 
   /**
@@ -72,7 +76,7 @@ export class LockQueue {
   async read(options: CallOptions): Promise<{ records: ScannedRecord[]; revision: number }> {
     const scan = this.#client.scan({ ...options, prefix: this.prefix });
     const records: ScannedRecord[] = [];
-    for await (const record of scan) if (this.has(record.key)) records.push(record);
+    for await (const record of scan) if (this.has(record.key, record)) records.push(record);
     return { records: records.sort((a, b) => a.created - b.created), revision: scan.revision! };
   }
 
@@ -99,7 +103,7 @@ export class LockQueue {
       const transaction = transactionOf([], [{ type: "query", query }]);
       const read = (payload: ByteReader, { revision }: AnswerHead) => {
         const { rows, hasMore } = decodeTransactionResult(payload, transaction).results[0]!;
-        const own = rows!.filter(({ key }) => this.has(key));
+        const own = rows!.filter(({ key, record }) => this.has(key, record!));
         return {
           revision,
           hasMore,
@@ -111,7 +115,9 @@ export class LockQueue {
         if (found.rows.length >= 2 || found.hasMore !== true) return found;
       } catch (error) {
         if (hasCode(error, "ErrResultGone") || hasCode(error, "ErrTooMuch")) return undefined;
-        throw error;
+        if (!(error instanceof KVError) || error.outcome !== "unknown") throw error;
+        // The query travels as a write, but it changes nothing.
+        throw new KVError("not-done", error.code, error.message);
       }
     }
   }
@@ -168,11 +174,20 @@ export class LockQueue {
     })) {
       for (const { key, keyText, record } of events) {
         if (record?.created !== queue.get(keyText)?.created) queue.delete(keyText);
-        if (record !== undefined && this.has(key)) queue.set(keyText, record);
+        if (record !== undefined && this.has(key, record)) queue.set(keyText, record);
+        else queue.delete(keyText);
       }
       yield queue.values().next().value;
     }
   }
+}
+
+/**
+ * Whether the part of a key after "NAME/" is a lease id. etcd's clients omit its leading zeros. Such a short id counts only
+ * if it is the key's own `lease`, because "jobs/1" is more often a program's data.
+ */
+export function isQueueName(name: string, lease: string | undefined): boolean {
+  return isLeaseId(name) || name.padStart(16, "0") === lease;
 }
 
 /** Whether a call that waits for a lock, or observes it, should retry after this error. */

@@ -1,5 +1,5 @@
 import type { KVClient, ListedLease, ScannedRecord } from "../../client/kv-client.ts";
-import { LockQueue } from "../../client/lock/lock-queue.ts";
+import { isQueueName, LockQueue } from "../../client/lock/lock-queue.ts";
 import { jsonField, recordJson } from "../../client/record-json.ts";
 import { type Bytes, compareBytes, fromUtf8, toHex } from "../../lib/bytes.ts";
 import { badRequest, HttpError } from "../http-error.ts";
@@ -87,12 +87,11 @@ function noLease(): never {
  * holder and the waiters of its lock.
  */
 const searchedLeasesMax = 1_000;
-/** The length of the suffix after the name in a lock's key: a slash and 16 hex digits (client/lock/lock-queue.ts). */
-const suffixBytes = 17;
+const slash = 0x2f;
 
 /**
  * Lists the locks with their holders and waiters. It finds them among the keys that have a lease: such a key belongs to a
- * lock if it ends in "/" and 16 hex digits.
+ * lock if it ends in "/" and a lease id (client/lock/lock-queue.ts).
  */
 async function listLocks(call: ApiCall): Promise<HttpResponse> {
   const page = new ListPage<ScannedRecord[]>(call);
@@ -102,7 +101,7 @@ async function listLocks(call: ApiCall): Promise<HttpResponse> {
     page.more ||= ++searched > searchedLeasesMax;
     if (page.more) break;
     const lease = keyCount === 0 ? undefined : await call.client.leases.show(id);
-    for (const name of lease?.keys.filter(isLockKey).map(nameOf) ?? []) {
+    for (const name of lease?.keys.filter((key) => isLockKey(key, id)).map(nameOf) ?? []) {
       if (page.more || seen.has(toHex(name))) continue;
       seen.add(toHex(name));
       const queue = await readQueue(call.client, name);
@@ -131,7 +130,7 @@ async function readQueue(client: KVClient, name: Bytes): Promise<ScannedRecord[]
   for await (const record of client.scan({ prefix: lock.prefix })) {
     bytes += sizeOf([record]);
     if (bytes > listBytesMax) return undefined;
-    if (lock.has(record.key)) queue.push(record);
+    if (lock.has(record.key, record)) queue.push(record);
   }
   return queue.sort((a, b) => a.created - b.created);
 }
@@ -140,10 +139,11 @@ function sizeOf(records: readonly ScannedRecord[]): number {
   return records.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
 }
 
-function isLockKey(key: Bytes): boolean {
-  return key.length > suffixBytes && /^\/[\da-f]{16}$/.test(fromUtf8(key.subarray(-suffixBytes)));
+function isLockKey(key: Bytes, lease: string): boolean {
+  const at = key.lastIndexOf(slash);
+  return at > 0 && isQueueName(fromUtf8(key.subarray(at + 1)), lease);
 }
 
 function nameOf(key: Bytes): Bytes {
-  return key.subarray(0, -suffixBytes);
+  return key.subarray(0, key.lastIndexOf(slash));
 }

@@ -62,7 +62,7 @@ export const schemas = {
   Error: open({
     error: open(
       { code: text, message: text, outcome: oneOf("not-done", "refused", "done", "unknown") },
-      { oldestRevision: whole },
+      { oldestRevision: whole, revision: whole, branch: oneOf("then", "else") },
     ),
   }),
   Done: open({ ok: truth }),
