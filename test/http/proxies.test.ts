@@ -124,3 +124,14 @@ test("a page or a version of a revision that the cluster has not reached is refu
     expect([path, status, json.error?.code]).toEqual([path, 409, "ErrFutureRevision"]);
   }
 });
+
+test.each(["Host: localhost", "Authorization: Bearer a", "Content-Length: 0"])(
+  "a request with the header %s twice is refused, because a proxy may have read the other one",
+  async (line) => {
+    const world = await HttpWorld.start(1);
+    const head = ["GET /version HTTP/1.1", "Connection: close", line, line];
+    if (!line.startsWith("Host")) head.push("Host: localhost");
+    const { status, body } = await world.connect(`${head.join("\r\n")}\r\n\r\n`).end();
+    expect([status, body]).toEqual([400, expect.stringContaining("is there twice")]);
+  },
+);

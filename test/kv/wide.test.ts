@@ -111,3 +111,25 @@ test("a query reads an old revision, and fails for one that is compacted or in t
   );
   expect(fromUtf8(results[1].rows[0].record.value)).toBe("3");
 });
+
+for (const [name, commandFor] of Object.entries(largeCommands))
+  test(`${name}: a replica that takes another's state in the middle of the command agrees with it`, () => {
+    const [replica, other] = [filled(10_000), filled(10_000)];
+    const command = commandFor();
+    writeHead(command, other.nowMs + (["clear", "revoke"].includes(name) ? 0 : 1_000), nobody);
+    const { machine } = replica;
+    machine.applyCommand(replica.applied + 1, command);
+    while (!machine.isWriting) machine.continueCommand();
+    for (let slice = 0; slice < 10; slice++) expect(machine.continueCommand()).toBeUndefined();
+    other.apply(command);
+    other.flush();
+    replica.takeStateOf(other);
+    for (const each of [replica, other]) each.run(put("k100001"));
+    const stateOf = (each) => [
+      each.machine.hash,
+      each.list(),
+      each.rows("a"),
+      each.eventsAfter(each.machine.revision - 2),
+    ];
+    expect(stateOf(replica)).toEqual(stateOf(other));
+  });

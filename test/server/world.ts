@@ -98,10 +98,11 @@ class ProcessNet implements Net {
     }
   }
 
-  holdTo({ host, port }: Address): () => void {
+  holdTo({ port }: Address): () => void {
     const held = [...(this.#sockets as Set<MemorySocket>)].filter(
-      ({ remote }) => remote === `${host}:${port}`,
+      ({ remote }) => remote === `server:${port}`,
     );
+    if (held.length === 0) throw new Error(`The process has no connection to the port ${port}`);
     for (const socket of held) socket.isSilent = true;
     return () => {
       for (const socket of held) socket.deliverAgain();

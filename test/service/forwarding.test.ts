@@ -10,6 +10,7 @@ import { method } from "../../src/rpc/method.ts";
 import type { CallResult } from "../../src/rpc/pending-calls.ts";
 import { mayForward } from "../../src/rpc/request.ts";
 import { Forwarder } from "../../src/service/forwarder.ts";
+import { commandOf, put } from "../kv/timed-replica.ts";
 import { type Machine, World } from "../server/world.ts";
 import { RawClient } from "./raw-client.ts";
 
@@ -184,4 +185,43 @@ test("a member that does not lead refuses a forwarded request, and does not forw
   expect(await world.wait(client.getRecord("a"))).toMatchObject({ count: 2 });
   await world.wait(client.close());
   await world.stop();
+});
+
+test("a follower calls a write unknown that the leader has proposed before it lost its majority", async () => {
+  const { world, leader, followers } = await cluster();
+  for (const machine of world.machines) machine.isDiskHung = true;
+  const reply = new RawClient(world, followers[0]!).propose(commandOf([put("a")]), mayForward);
+  await world.run(50);
+  // The leader's replies still reach the follower, over the connection that the follower has opened.
+  followers[1]!.crash();
+  leader.holdTo(followers[0]!);
+  await world.until(() => reply.status !== undefined, "an answer");
+  expect(reply).toMatchObject({ wasProposed: true, text: expect.stringContaining("lost the leadership") });
+});
+
+test("a follower calls a write unknown that it has sent to a leader that dies", async () => {
+  const { world, leader, followers } = await cluster();
+  for (const machine of world.machines) machine.isDiskHung = true;
+  const reply = new RawClient(world, followers[0]!).propose(commandOf([put("a")]), mayForward);
+  await world.run(50);
+  leader.crash("kept");
+  await world.until(() => reply.status !== undefined, "an answer");
+  expect(reply).toMatchObject({ wasProposed: true, text: expect.stringContaining("did not answer") });
+});
+
+test("a write is unknown if the leader's reply cannot be read", () => {
+  const forwarder = new Forwarder({
+    leader: () => "0000000000000001" as NodeId,
+    request: (_, call) => call.resolve({ ok: true, body: Uint8Array.of(255) }),
+  });
+  const told = [];
+  const caller = {
+    mayForward: true,
+    remainingMs: 100,
+    refused: (status) => told.push(status),
+    unknown: (text) => told.push(text),
+  };
+  const command = commandOf([put("a")]);
+  forwarder.propose(caller, command, command);
+  expect(told).toEqual([expect.stringContaining("its reply cannot be read")]);
 });

@@ -23,6 +23,8 @@ export interface RawReply {
   ageMs: AnswerHead["ageMs"];
   /** Only in the refusal ErrCompacted. */
   oldestRevision: number | undefined;
+  /** Only in a refusal: whether the command may be applied all the same. */
+  wasProposed?: boolean;
 }
 
 /** Sends one request to one server and returns its reply. It does not search for the leader, and does not retry. */
@@ -92,8 +94,8 @@ export class RawClient {
       const status = statusOf(reader.u8())!;
       reply.status = status;
       if (!isDecided(status)) {
-        const { text, oldestRevision } = decodeRefusal(reader);
-        Object.assign(reply, { text, oldestRevision });
+        const { text, oldestRevision, wasProposed } = decodeRefusal(reader);
+        Object.assign(reply, { text, oldestRevision, wasProposed });
       } else {
         Object.assign(reply, decodeAnswerHead(reader));
         if (number === method.propose || number === method.range || number === method.watch)

@@ -4,6 +4,7 @@ import { defaultHistory, type Limits, type ServerConfig } from "../../src/config
 import { encodeOrder } from "../../src/kv/history/watch-messages.ts";
 import { toUtf8 } from "../../src/lib/bytes.ts";
 import { method } from "../../src/rpc/method.ts";
+import { Program } from "../coordination/stage.ts";
 import { CrashDisk } from "../raftlog/crash-disk.ts";
 import { type Machine, World } from "../server/world.ts";
 import { RawClient } from "./raw-client.ts";
@@ -228,10 +229,9 @@ test("a large revision arrives whole, also when the connection breaks inside of 
   await start(1);
   const keys = Array.from({ length: 40 }, (_, at) => `k${at}`);
   await world.wait(client.batch(keys.map((key) => ({ type: "put", key, value: "v".repeat(40_000) }))));
-  const watch = client.watch({ from: 2 });
-  const lines = new Lines(watch);
-  await world.wait(watch.started);
-  await world.run(8);
+  const watcher = new Program(world);
+  const lines = new Lines(watcher.client.watch({ from: 2 }));
+  await world.until(() => watcher.receivedBytes > 400_000, "several pages have arrived");
   expect(lines.all).toEqual([]);
   world.net.reset(world.machines[0]!.address.port);
   expect(await lines.until(1)).toEqual([`2 ${keys.map((key) => `put ${key}`).join(", ")}`]);
@@ -291,4 +291,30 @@ test("progress also tells of other keys that changed right after the last event"
     "2 put a",
     "3",
   ]);
+});
+
+test("each request for progress is answered, also one that the connection has lost", async () => {
+  await start(1);
+  const watch = client.watch({ key: "idle" });
+  const lines = new Lines(watch);
+  await world.wait(watch.started);
+  watch.requestProgress();
+  await lines.until(1);
+  await put("other");
+  watch.requestProgress();
+  await lines.until(2);
+  await put("other");
+  world.net.reset(world.machines[0]!.address.port);
+  watch.requestProgress();
+  expect(await lines.until(3)).toEqual(["1", "2", "3"]);
+});
+
+test("a closed watch delivers none of the updates that it has received", async () => {
+  await start(1);
+  await put("a");
+  const watch = client.watch({ from: 2 });
+  await world.wait(watch.started);
+  await world.run(50);
+  watch.close();
+  expect(await Array.fromAsync(watch)).toEqual([]);
 });
