@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/client/lock/acquisition.ts",
-      from: "if (at <= 0) return at === 0 ? revision : undefined;",
-      to: "if (at <= 0 || this.#isWaiting) return revision;",
+      from: "if (ahead === undefined) return revision;",
+      to: "if (ahead === undefined || this.#isWaiting) return revision;",
     },
   ],
   hasLocks: true,
