@@ -3,7 +3,7 @@ import { corruption } from "../leveldb/corruption.ts";
 import { manifestPath } from "../leveldb/folder-names.ts";
 import { refuseForeignFolder, refuseServerFolder } from "../leveldb/foreign-folder.ts";
 import { beginsAsManifest } from "../leveldb/manifest.ts";
-import { ownRunNames } from "../leveldb/run/own-runs.ts";
+import { holdsRun } from "../leveldb/run/own-runs.ts";
 import { storeExists } from "../leveldb/run/run-folder.ts";
 import { KvraftError } from "../lib/error.ts";
 import { logFilesIn } from "./log-record.ts";
@@ -28,9 +28,9 @@ export function ownFolder(env: EmbeddedEnv, location: string, action: string): s
  */
 function refuseOtherManifest(env: EmbeddedEnv, folder: string, action: string): void {
   const { disk } = env;
+  if (logFilesIn(disk, folder).length > 0 || holdsRun(env, folder)) return;
   const manifest = disk.read(manifestPath(folder));
   if (manifest === undefined || beginsAsManifest(manifest)) return;
-  if (logFilesIn(disk, folder).length > 0 || ownRunNames(env, folder).length > 0) return;
   throw new KvraftError(
     "FORMAT",
     `Cannot ${action} "${folder}": its file MANIFEST belongs to another program; nothing was changed; check the path`,

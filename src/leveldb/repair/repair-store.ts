@@ -4,7 +4,7 @@ import { isRunName, manifestName, manifestPath, runName } from "../folder-names.
 import { refuseForeignFolder, refuseServerFolder } from "../foreign-folder.ts";
 import { filesOf, type Manifest, readManifest } from "../manifest.ts";
 import type { LevelDBOptions } from "../options.ts";
-import { ownRunNames } from "../run/own-runs.ts";
+import { holdsRun } from "../run/own-runs.ts";
 import { type StoreEnv, takeLock } from "../run/run-folder.ts";
 import { type Settings, settingsOf } from "../settings.ts";
 import { isBadSector } from "./bad-sectors.ts";
@@ -52,7 +52,7 @@ export function repairStore(
   const settings = settingsOf(options);
   refuseForeignFolder(disk, folder, "repair");
   refuseServerFolder(disk, folder, "repair");
-  const hasStore = disk.list(folder).includes(manifestName) || ownRunNames(env, folder).length > 0;
+  const hasStore = disk.list(folder).includes(manifestName) || holdsRun(env, folder);
   if (!hasStore && log.names().length === 0 && RepairFiles.unfinished(disk, folder) === undefined)
     throw new KvraftError(
       "NOT_FOUND",

@@ -25,6 +25,11 @@ export function ownRunNames(env: { readonly disk: Disk; readonly tables: Tables 
   return disk.list(folder).filter((name) => isRunName(name) && holdsBlock(tables, `${folder}/${name}`));
 }
 
+/** Whether the folder has a table file with a block of a store. Does not read MANIFEST. */
+export function holdsRun(env: { readonly disk: Disk; readonly tables: Tables }, folder: string): boolean {
+  return env.disk.list(folder).some((name) => isRunName(name) && holdsBlock(env.tables, `${folder}/${name}`));
+}
+
 function namesInReach(disk: Disk, folder: string, { nextNumber }: Manifest): string[] {
   const limit = nextNumber + unlistedFilesMax;
   return disk.list(folder).filter((name) => isRunName(name) && Number.parseInt(name, 10) < limit);
