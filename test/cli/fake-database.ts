@@ -36,7 +36,7 @@ export class FakeDatabase {
     const store = this.#state.store;
     const execution = new TransactionExecution(this.#state, change as unknown as TransactionCommand);
     while (!execution.step());
-    const { status, revision, payload } = execution.finish((stored, value) => {
+    const steps = execution.finish((stored, value) => {
       const key = stored.slice(1);
       const record = store.getRecord(stored);
       if (value === undefined || record === undefined) records.delete(toHex(key));
@@ -45,6 +45,9 @@ export class FakeDatabase {
         records.set(toHex(key), new ScannedRecord(key, record.value, created, modified, count));
       }
     });
+    let step = steps.next();
+    while (!step.done) step = steps.next();
+    const { status, revision, payload } = step.value;
     if (revision === this.#states.length) this.#states.push(records);
     if (status !== "OK") throw failureOf(name, status as "ErrTooMuch");
     return read(new ByteReader(payload), { term: 1, revision });

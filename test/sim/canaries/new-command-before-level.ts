@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: "if (wanted > machine.level) return",
-      to: "if (wanted > 9) return",
+      from: "if (wanted > machine.level) {",
+      to: "if (wanted > 9) {",
     },
   ],
   kinds: ["upgrade", "kill"],

@@ -6,9 +6,10 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: 'if (admission.kind === "duplicate")\n      caller.done(resultForRetry(admission.result, command, this.gate.rightsOf(caller.login)));',
+      from: 'if (admission.kind === "duplicate")',
       to: `if (admission.kind === "duplicate")
-      caller.done({ ...admission.result, revision: this.#options.machine.revision });`,
+      caller.done({ ...admission.result, revision: this.#options.machine.revision });
+    else if (false)`,
     },
   ],
   hasPrograms: true,

@@ -5,8 +5,8 @@ export const canary: Canary = {
   edits: [
     {
       file: "src/service/kv-service.ts",
-      from: 'if (admission.kind === "duplicate")\n      caller.done(resultForRetry(admission.result, command, this.gate.rightsOf(caller.login)));',
-      to: 'if (admission.kind === "duplicate") return false;',
+      from: 'if (admission.kind === "duplicate")',
+      to: 'if (admission.kind === "duplicate") return false;\n    if (false)',
     },
     {
       file: "src/kv/state-machine.ts",
